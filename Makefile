@@ -90,7 +90,7 @@ examples: $(INSTALLED)-parallel ## fetch unmodified servers, and check their ver
 known-bugs: $(INSTALLED)-parallel ## sweep faulty and repaired versions of real servers, for up to four hours (ARGS="etcd-13766 --tries 1")
 	@$(VENV_PYTHON) tests/known_bugs $(ARGS)
 
-scoreboard: $(INSTALLED)-test ## processor seconds until a sweep finds each planted bug, for hours (ARGS="raft zab --against HEAD~1")
+scoreboard: $(INSTALLED)-test ## CPU seconds until a sweep finds each planted bug, for hours (ARGS="raft zab --against HEAD~1")
 	@$(VENV_PYTHON) tests/scoreboard $(ARGS)
 
 verdicts: $(INSTALLED)-run ## sweep generated subjects, and name each wrong result (ARGS="--cells 50", or a pattern of names)

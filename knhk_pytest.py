@@ -72,7 +72,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--knhk-seeds", type=int, default=None, help="seeds for each campaign; default 5, on real nodes 1")
     group.addoption("--knhk-subject", default=None, help="TOML file of the mesh to test; default: the project's")
     group.addoption("--knhk-store", default=None, help="directory for unexpected runs; default store")
-    group.addoption("--knhk-replay", default=None, help="repeat this stored run instead of the campaigns")
+    group.addoption("--knhk-replay", default=None, help="replay this stored run instead of the campaigns")
     group.addoption("--knhk-allow-skips", action="store_true", help="skip all campaigns if the backend is missing")
 
 

@@ -369,7 +369,7 @@ def _own_load(evidence: Evidence) -> Doubt | None:
     own = lasted((time for time in evidence.starved if time.own), Span(0, evidence.end))
     if not own or own * 2 < evidence.end:
         return None
-    advice = "the subject spins, or this campaign needs more processors"
+    advice = "the subject spins, or this campaign needs more CPUs"
     return Doubt("own", f"{OWN_LOAD} for {own / 1e6:.0f} of {evidence.end / 1e6:.0f} ms: {advice}")
 
 

@@ -44,7 +44,7 @@ SHOWN_BY_THE_END = {"convergence": ("late",), "log": ("lost-entry",), "queue": (
 """These rest on all final requests together, and need not cite any.  So may each anomaly of a user's checker."""
 LONG_STILL = 0.5
 """Answers have long stood still if they did not change for this share of the wait."""
-WHERE = "`deadline_s` in the subject's file (if your own campaign sets it in [cluster]: there, and run it again)"
+WHERE = "`deadline_s` in the subject file (if your own campaign sets it in [cluster]: there, and run it again)"
 AFTER_A_MOVE = (
     "a node has got a new address; if the nodes tell each other their addresses, let them tell node.name in place of "
     "node.ip"

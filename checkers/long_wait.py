@@ -210,7 +210,7 @@ def _notes(evidence: Evidence, results: list[CheckResult], arrived_ns: int | Non
     if any(losses(found, evidence) for found in results):
         note = f"the harness waited until {(end.event.t - _heal_ns(evidence)) / 1e9:.0f} s after the heal"
         if end.data.get("out_of_work"):
-            note += ", as long as its limit of processor time allows"
+            note += ", as long as its limit of CPU time allows"
         if arrived_ns is None:
             note += "; no answer changed after the deadline"
         else:

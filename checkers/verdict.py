@@ -100,7 +100,7 @@ def no_final_read(name: str, nodes: Sequence[int], action: str = "read") -> Rema
     return with_remedy(
         f"{name}: no final {action} of nodes {list(nodes)}",
         "read the log of each node that did not answer. If it only needs more time after the faults, raise deadline_s "
-        "in the subject's file. If followers serve no reads, raise knhk.Refused there",
+        "in the subject file. If followers serve no reads, raise knhk.Refused there",
     )
 
 

@@ -70,7 +70,7 @@ FILES = {
     "class": 'python = "node:Node"',
     "command": 'command = ["./node", "{config}"]\nimage = "node"',
 }
-"""The subject's file of each kind, without any condition.  The reference mesh has no file."""
+"""The subject file of each kind, without any condition.  The reference mesh has no file."""
 KEYS = {
     "`clock`": ("offers", "clock"),
     "`byzantine`": ("offers", "byzantine"),
@@ -86,7 +86,7 @@ KEYS = {
     "`previous`": ("previous", "previous.toml"),
     "`ports`": ("ports", "peer"),
 }
-"""The conditions in a subject's file, each with its key and a value."""
+"""The conditions in a subject file, each with its key and a value."""
 TOOLS = ("disk images", "strace", "Toxiproxy", "libfaketime", "vDSO", "nftables")
 DISK_IMAGES, STRACE, TOXIPROXY, LIBFAKETIME, VDSO, NFTABLES = TOOLS
 QUIC, DIRECT, HOOKS = "QUIC", "direct", "hooks"

@@ -47,7 +47,7 @@ PERCENTILES = {"p50": 50.0, "p90": 90.0, "p99": 99.0, "p999": 99.9, "max": 100.0
 SPECIFICATION = {"select": 1, "validate": 2, "push": 2, "pull": 2, "merge": 3, "convergence": 2}
 SPECIFICATION |= {"gossip": 8, "validation": 2}  # the names of the two times that the design logs
 NAMES_SHOWN = 20
-OTHER_BUDGETS = "these are the budgets of the specification; the table [ticks] in the subject's file can give others"
+OTHER_BUDGETS = "these are the budgets of the specification; the table [ticks] in the subject file can give others"
 PROCESSES_BESIDE = 2
 """The harness and its relay also need processor cores."""
 EVENTS_SHOWN = 20

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from checkers.evidence.spans import Span
 from checkers.verdict import Doubt
 
-NO_PROCESSOR = "the machine had no idle processor"
+NO_PROCESSOR = "the machine had no idle CPU"
 OWN_LOAD = "the run itself filled the machine"
 
 

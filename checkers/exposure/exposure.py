@@ -69,8 +69,8 @@ BYPASSED = (
     "the nodes seem to bypass the faults of links, for example because they advertise their own addresses, "
     "send data on connections that their peers opened, or share a file"
 )
-NO_DISK = "keep the data in the node's data directory (node.data), or say durable = false in the subject's file"
-NO_PEERS = "give each node its peers, and let the nodes share no file; or say networked = false in the subject's file"
+NO_DISK = "keep the data in the node's data directory (node.data), or say durable = false in the subject file"
+NO_PEERS = "give each node its peers, and let the nodes share no file; or say networked = false in the subject file"
 NO_EFFECT = "had no visible effect"
 FOR_NO_EFFECT = (
     "no message or write met the fault. In the campaign, let it last longer, raise the rate, or aim it at nodes that "
@@ -84,7 +84,7 @@ UNCOUNTED = "uncounted"
 """A key in the evidence of a fault on TCP links whose effect neither the relay nor a node reports."""
 FOR_DIFFERENT_RUNS = (
     "look for native code that reads the real clock or real randomness; or give up exact replays by "
-    "deterministic = false in the subject's file"
+    "deterministic = false in the subject file"
 )
 POWER_LOSSES = ("lose-unsynced", "torn")
 LOAD_SHARE = 0.1

@@ -18,7 +18,7 @@ from checkers.linear.model import Call
 from checkers.places import named
 from checkers.verdict import Anomaly
 
-ADVICE = "a client must log a time-out as info, and not as fail"
+ADVICE = "a client must log a timeout as info, and not as fail"
 _OF_ELEMENTS = ("add", "broadcast", "enqueue")
 _Effect = tuple[Any, Any]
 """A key and a value."""

@@ -38,7 +38,7 @@ from checkers.verdict import (
 )
 
 NAME, TYPE = "leases", "lease"
-LONG_LEASE = "If a lease outlasts the pauses of its holder, shorten it, or raise round_s in the subject's file"
+LONG_LEASE = "If a lease outlasts the pauses of its holder, shorten it, or raise round_s in the subject file"
 
 
 def check(evidence: Evidence, options: Options) -> CheckResult:

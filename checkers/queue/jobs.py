@@ -189,7 +189,7 @@ def _blocked_ids(queue: Queue) -> Iterator[Anomaly]:
             f"{frequent_errors(resends)}, although a new id was accepted. "
         )
         if job.accepted is None:
-            what += "If the system frees an id later than that by design, raise deadline_s in the subject's file"
+            what += "If the system frees an id later than that by design, raise deadline_s in the subject file"
         else:
             what += "If that answer means that the queue has the job already, let submit return"
         yield _anomaly(BLOCKED, job, what, [new_id, resends[-1]])

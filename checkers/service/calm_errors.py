@@ -63,5 +63,5 @@ def too_many_errors(calm: list[Operation]) -> Iterator[str]:
 
 def _advice(errors: list[Operation]) -> str:
     if 2 * sum(op.complete.error in TIME_OUTS for op in errors) > len(errors):
-        return "If the system is that slow by design, raise timeout_s in the subject's file"
+        return "If the system is that slow by design, raise timeout_s in the subject file"
     return "If such a request rightly has no effect, as after a conflict or on a follower, refuse it: raise Refused"

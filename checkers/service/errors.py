@@ -45,7 +45,7 @@ def error_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[str]
     times = counted(len(alike), "time")
     note = f"most frequent error{' of final reads' if final else ''} ({times}): {_error(alike[-1])}"
     if final and _error(alike[-1]) == TIME_OUT and all(found.validity == "unknown" for found in failing):
-        note += "; if the system is that slow by design, raise timeout_s in the subject's file"
+        note += "; if the system is that slow by design, raise timeout_s in the subject file"
     return [note]
 
 

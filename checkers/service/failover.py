@@ -34,7 +34,7 @@ from checkers.words import nodes
 NAME = "failover"
 NO_FAILOVER = "no-failover"
 SERVED = "served"
-CLAIM = "majority = true in the subject's file claims that the others serve while any one node is away"
+CLAIM = "majority = true in the subject file claims that the others serve while any one node is away"
 
 
 class FailoverOptions(Options, frozen=True, kw_only=True):

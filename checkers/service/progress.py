@@ -39,7 +39,7 @@ from checkers.words import counted
 NAME = "progress"
 TRIES, RAISES = 10, 3
 FOR_STALLS = (
-    "if the system needs longer to recover from a fault, set round_s in the subject's file to these seconds, "
+    "if the system needs longer to recover from a fault, set round_s in the subject file to these seconds, "
     "or leave more time between the faults of your campaign. If it never recovers, read its log"
 )
 FOR_FAILING_ACTIONS = "fix the cause of the error that the clients got; `knhk check-subject` tries each action alone"

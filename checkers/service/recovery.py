@@ -267,7 +267,7 @@ def _late_answers(evidence: Evidence) -> Iterator[str]:
         yield (
             f"{op.object}: a {op.action} took {took_ns / 1e9:.1f} s after the heal, and clients wait only "
             f"{timeout_ns / 1e9:g} s. If the system is that slow by design, write timeout_s = "
-            f"{min(ceil(2 * took_ns / 1e9), TIMEOUT_S_MAX)} in the subject's file"
+            f"{min(ceil(2 * took_ns / 1e9), TIMEOUT_S_MAX)} in the subject file"
         )
         return
 

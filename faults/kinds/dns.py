@@ -21,7 +21,7 @@ DELAY_MS, DELAY_MS_MAX = 2000, 4000
 """After five seconds, resolvers give up or ask again.  To a program, that is a temporary failure."""
 TOLERANCE = Tolerance(
     "dns",
-    "look-ups may fail or be late, and a node may return with a new address",
+    "lookups may fail or be late, and a node may return with a new address",
     ("opening-dns", "opening-new-address"),
 )
 
@@ -34,7 +34,7 @@ def _in_swarms(draw: SwarmDraw) -> DnsSpec:
 
 DNS = Capability(
     "dns",
-    shown="look-up",
+    shown="lookup",
     role_word="dns",
     needs=(Need.SOCKETS, Need.PEERS),
     also_allowed_by=("link",),
@@ -73,7 +73,7 @@ class Dns(NodesFault, frozen=True, tag="dns"):
         return asker in self.nodes and (self.of is UNSET or not set(self.of).isdisjoint(named))
 
     def describe(self, where: str) -> str:
-        look_ups = f"DNS look-ups of {node_words(self.of)}" if self.of else "DNS look-ups"
+        look_ups = f"DNS lookups of {node_words(self.of)}" if self.of else "DNS lookups"
         if self.answer == "late":
             return phrase(look_ups, on(where), f"take {self.delay_ms} ms")
         return phrase(look_ups, on(where), f'get "{self.answer.replace("-", " ")}"')

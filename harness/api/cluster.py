@@ -339,7 +339,7 @@ class Cluster:
                 self._driver.abort()
             self.close()
             if is_replayable(self._directory.path):
-                error.add_note(f"repeat the steps: {knhk('replay', self._directory.path)}")
+                error.add_note(f"replay the steps: {knhk('replay', self._directory.path)}")
 
     def _on_nodes(self, kind: str, named: tuple[int, ...], **fields: Any) -> Active:
         return self.fault(kind, **{"nodes": named or None, **fields})

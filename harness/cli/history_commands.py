@@ -42,7 +42,7 @@ def add_options(parser: ArgumentParser) -> None:
     add("--no-repeats", dest="repeats", action="store_const", const=False, help="no message of a queue comes out twice")
     add("--independent", action="store_const", const=True, help="each value is [key value]")
     add("--by-time", action="store_const", const=True, help="order the events by `time`, and not by their lines")
-    add("--seconds", type=_limit, help=f"processor time for each file, reading included; default {SECONDS:g}")
+    add("--seconds", type=_limit, help=f"CPU time for each file, reading included; default {SECONDS:g}")
     add("--memory-mb", type=_limit, help=f"memory for each file, reading included; default {MEMORY_MB}")
     add("--html", type=Path, metavar="FILE", help="write a page with a picture of each contradiction")
 

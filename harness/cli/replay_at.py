@@ -40,7 +40,9 @@ def replay_at(path: Path, *, at: str, backend: str | None, subject: Path | None,
     at_ns = time_ns(at)
     plan, where, instead = read_replay(path, backend=backend, subject=subject)
     if not has_virtual_time(where.backend):
-        raise BadInput(OPTION, "", "real nodes do not repeat a run, and cannot stop; --backend sim tries virtual time")
+        raise BadInput(
+            OPTION, "", "real nodes are not deterministic, and cannot stop; --backend sim tries virtual time"
+        )
     if obstacles := plan_obstacles(plan, where.backend, where.subject):
         raise BadInput(str(path), "", f"cannot run here: {'; '.join(obstacles)}")
     if instead is not None:

@@ -252,7 +252,7 @@ def _comparison(earlier: Sequence[str], outcome: Result, where: Where) -> list[s
         return ["the failure of the stored run was reproduced"]
     line = "the failure of the stored run was not reproduced"
     if not has_virtual_time(where.backend):
-        line += ". That proves no repair, because real nodes differ from run to run: replay it several times, and sweep"
+        line += ". That proves no fix, because real nodes differ from run to run: replay it several times, and sweep"
     return [line]
 
 

@@ -47,7 +47,7 @@ def network_lines(plan: Plan) -> list[str]:
     lines = [f"    with {setting.words}" for setting in plan.settings if not setting.is_usual]
     if plan.keeps_size and not plan.roles and plan.cluster.nodes % 3 != 1:
         lines.append(
-            f"    with {plan.cluster.nodes} nodes, which is not 3f + 1; `nodes` in the subject's file fixes the size"
+            f"    with {plan.cluster.nodes} nodes, which is not 3f + 1; `nodes` in the subject file fixes the size"
         )
     return [*lines, *_as_lines(network_conditions(plan.cluster))]
 

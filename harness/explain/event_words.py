@@ -263,7 +263,7 @@ class EventWords:
         if name == "starved":
             cause = "; the run alone needs them all" if data.get("own") else ""
             busy = duration(data["for_ns"] / 1e9)
-            return f"may be late: the harness saw no idle processor on its machine for {busy}{cause}"
+            return f"may be late: the harness saw no idle CPU on its machine for {busy}{cause}"
         if name == MORE_LOAD:
             return "gets more load, as all nodes do: a budget is missed so far, but chance can explain that"
         if name == CONTROL:

@@ -198,7 +198,7 @@ def _nodes_of(fault: FaultEntry) -> set[int]:
 def _blind_spots(words: EventWords, record: Messages | None, *, has_messages: bool, has_log_lines: bool) -> list[str]:
     notes = []
     if record is None and has_virtual_time(words.evidence.header.backend):
-        notes.append("this run has no record of its messages; repeat it to get one")
+        notes.append("this run has no record of its messages; replay it to get one")
     elif record is not None and record.full_at is not None:
         notes.append(f"messages were recorded only for the first {(record.full_at - words.begin_ns) / 1e9:.1f} s")
     elif record is not None and not has_messages:

@@ -11,7 +11,7 @@ CAUSES_FIRST = ("progress", "run", "exposure")
 """These checkers say whether the load and the faults did their work.  If not, the others lack evidence, too."""
 FOR_LOAD: dict[Load, str] = {
     "outside": "other programs filled the machine, which can hide a bug. Stop them or lower --jobs, and run it again",
-    "own": "look for a node that spins, which is a bug. Otherwise use fewer nodes, a lower rate, or more processors",
+    "own": "look for a node that spins, which is a bug. Otherwise use fewer nodes, a lower rate, or more CPUs",
 }
 
 

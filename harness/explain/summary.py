@@ -139,9 +139,9 @@ def _second_run(history: History) -> list[str]:
         return []
     difference = clip(str(last.data.get("difference", "")), MESSAGE_SHOWN)
     if not difference:
-        return ["  repeated: exactly, with the same trace"]
+        return ["  deterministic: yes, a second run had the same trace"]
     if last.data.get("may_differ"):
-        return [f"  repeated: not exactly, so a replay may go otherwise; the traces differ {difference}"]
+        return [f"  deterministic: no, so a replay may differ; the traces differ {difference}"]
     return []
 
 

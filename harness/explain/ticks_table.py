@@ -68,7 +68,7 @@ def reservation(verdict: Verdict) -> str:
 def kept_budget(figures: Mapping[str, Any]) -> str:
     """Return the words for a valid result."""
     is_of_file = figures.get("claimed") and figures["budget"] == "own"
-    budget = "the budget in the subject's file" if is_of_file else BUDGET_WORDS[figures["budget"]]
+    budget = "the budget in the subject file" if is_of_file else BUDGET_WORDS[figures["budget"]]
     kept = f"each phase stays within {budget}"
     missed = missed_specification(figures)
     return f"{kept}, but {missed}" if missed else kept

@@ -16,7 +16,7 @@ These steps follow from what the subject claims:
     opening.py             lets the first short runs of a sweep touch each of the subject's types
     partial_faults.py      gives `partial-faults` its cases from the list, with the faults that the subject tolerates
     claimed_faults.py      lets the swarms draw the faults that only some subjects tolerate
-    unclaimed.py           takes out what would test a claim that the subject's file gives up
+    unclaimed.py           takes out what would test a claim that the subject file gives up
     absent_actions.py      drops the operations of optional actions that the adapter lacks
     promises.py            keeps a run within what a foreign protocol promises, such as Maelstrom's
     budgets.py             applies the file's budgets for latency
@@ -32,7 +32,7 @@ These concern the run:
     warm_up.py             lets the faults wait until workers and replicas have done their first work
     affordable.py          sizes the load of a costly server, by the cost that `harness.search.seeds.seed` has measured
     slow_motion.py         slows real nodes of the reference mesh down, if they would fill the machine
-    changed_keys.py        notes keys of the subject's file in the plan, so that a replay can follow their change.
+    changed_keys.py        notes keys of the subject file in the plan, so that a replay can follow their change.
                            deadline.py does so for `deadline_s`
 
 `Campaign.is_bundled` says whether a campaign is ours, and only `read_campaign` sets it.  A campaign's `fit.enabled`

@@ -4,7 +4,7 @@ A plan is made in three stages.  Before them, `draws` gives a bundled swarm its 
 
 1. A campaign with `fit.enabled` is changed until the subject and the backend can run it: `Fitting` has these steps.
    The bundled campaigns have that key, and a user's may have it.  Any other campaign runs as it is written.
-   Only `is_bundled` says whether a campaign is ours, and so may demand no more than the subject's file claims.
+   Only `is_bundled` says whether a campaign is ours, and so may demand no more than the subject file claims.
 2. The compiler draws the plan's operations and faults from the seed.
 3. The plan is set to what the subject claims, whoever wrote the campaign: `claims` has these steps.
 
@@ -172,7 +172,7 @@ def _plan_of_run(campaign: Campaign, seed: int, where: Where, source: str, outli
 
 
 def _plan_with_budgets(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan:
-    """Return the plan of a campaign that judges the budgets in the subject's file."""
+    """Return the plan of a campaign that judges the budgets in the subject file."""
     subject, drawn = where.subject, _drawn(campaign, seed, source)
     if not campaign.is_bundled:
         with_those = with_budgets(drawn, subject.latency.budgets) if subject.latency else campaign
@@ -339,7 +339,7 @@ def _tolerated(plan: Plan, campaign: Campaign, subject: Subject) -> Plan:
 
 
 def _missing_tolerance(planned: PlannedFault, plan: Plan, subject: Subject) -> str:
-    """Return the word of `tolerates` that the fault needs, if the subject's file neither has nor implies it."""
+    """Return the word of `tolerates` that the fault needs, if the subject file neither has nor implies it."""
     types = [entry.workload or entry.type for entry in plan.objects]
     if types and wiped_by([planned], restores=True) and not subject.survives_wipes(types):
         return "lost-disks"
@@ -402,7 +402,7 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
         notes.append(f"a longer load, because a restart took {where.restart_s:.1f} s")
     if lighter := with_affordable_load(fitted, where.operation_s):
         fitted = lighter
-        notes.append(f"fewer operations, because each has cost {where.operation_s * 1000:.0f} ms of processor time")
+        notes.append(f"fewer operations, because each has cost {where.operation_s * 1000:.0f} ms of CPU time")
     has_known_cost = campaign.is_bundled and where.subject.kind.budgets and not has_virtual_time(where.backend)
     if has_known_cost and (factor := slow_motion_factor(fitted, transport, usable_cores())) > 1:
         fitted = in_slow_motion(fitted, factor)

@@ -16,9 +16,9 @@ def full_machine(load: MachineLoad | None) -> str:
         return ""
     when = []
     if load.full_runs:
-        when.append(f"other load left no idle processor in {load.full_runs} of {counted(load.real_runs, 'real run')}")
+        when.append(f"other load left no idle CPU in {load.full_runs} of {counted(load.real_runs, 'real run')}")
     if load.beside_simulator >= FULL_FROM:
-        when.append(f"other programs took {100 * load.beside_simulator:.0f} % of the processors from the simulator")
+        when.append(f"other programs took {100 * load.beside_simulator:.0f} % of the CPUs from the simulator")
     if not when:
         return ""
     return f"The machine was full: {', and '.join(when)}. Times that were measured then are left out of the trends."

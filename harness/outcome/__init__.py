@@ -12,7 +12,7 @@ actions.py counts whether each action of the load has succeeded.  protocols.py s
 
 A sweep comes to its result in three steps:
 
-1. Before the first run, `claims_of` in `harness.subjects.claims` reads the claims from the subject's file, and
+1. Before the first run, `claims_of` in `harness.subjects.claims` reads the claims from the subject file, and
    `testable` finds those that this backend can test.  Their short runs come first, and are called the *opening*.
 2. Each seed that began gets one outcome in the `Ledger`, and `evidence` says which claims a judged run has tested.
 3. `conclude` turns the ledger into failed, unknown or passed.  The docstring of its module has all conditions.

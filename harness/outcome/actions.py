@@ -33,7 +33,7 @@ class ActionCount(msgspec.Struct, frozen=True):
 
 
 ActionCounts = dict[str, dict[str, ActionCount]]
-"""By the type's name in the subject's file, and then by action."""
+"""By the type's name in the subject file, and then by action."""
 
 
 def count_actions(evidence: Evidence) -> ActionCounts:

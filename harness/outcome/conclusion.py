@@ -194,7 +194,7 @@ def unreached(campaign: str, seeds: int, situations: dict[str, int]) -> list[str
 
 def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
     if claim.given_up:
-        return ClaimRow(name, "not claimed", 0, "the subject's file has it in unclaimed", claim.says, counts=False)
+        return ClaimRow(name, "not claimed", 0, "the subject file has it in unclaimed", claim.says, counts=False)
     counts = not claim.optional
     evidence = ledger.evidence.get(name, ClaimEvidence())
     if evidence.words:
@@ -202,7 +202,7 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
     if evidence.broken:
         detail = evidence.first_broken
         if claim.optional:
-            detail = f"missing in {detail}; that fails nothing, unless the subject's file says majority = true"
+            detail = f"missing in {detail}; that fails nothing, unless the subject file says majority = true"
         elif claim.how_to_give_up:
             detail = f"{detail}; {claim.how_to_give_up}"
         return ClaimRow(name, "broken", evidence.broken, detail, claim.says, counts)
@@ -222,7 +222,7 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
     possible = {run: campaign for run, campaign in own_runs.items() if not campaign.obstacle}
     waiting = [run for run, campaign in possible.items() if not campaign.has_had_its_turn]
     if claim.blocked_by_file:
-        detail = f"{claim.obstacle}; change the subject's file, or take the word out of tolerates"
+        detail = f"{claim.obstacle}; change the subject file, or take the word out of tolerates"
     elif obstacle := claim.obstacle or evidence.impossible or _obstacle_of_all(own_runs):
         detail, counts = f"cannot be tested here: {obstacle}", False
     elif waiting and ledger.ended_by_failure:

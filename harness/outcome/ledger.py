@@ -133,7 +133,7 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
     obstacle: str = ""
     """Why this search cannot test it."""
     blocked_by_file: bool = False
-    """Whether the backend could test it, and only another key of the subject's file prevents that."""
+    """Whether the backend could test it, and only another key of the subject file prevents that."""
     later_runs: tuple[str, ...] = ()
     how_to_give_up: str = ""
     """The advice for a failure that needs the claim."""

@@ -29,7 +29,7 @@ class _Advice(NamedTuple):
 
 _ADVICE = {
     HTTP: _Advice(HTTP_ERRORS.word, "call each other by HTTP", "calls then get 5xx, 429 and bodies that are cut off"),
-    DNS: _Advice("dns", "look up names", "look-ups then fail or are late, and nodes return with new addresses"),
+    DNS: _Advice("dns", "look up names", "lookups then fail or are late, and nodes return with new addresses"),
 }
 """For each protocol, the word of `tolerates` that brings its faults."""
 _UNREADABLE = {TLS: "TLS", HTTP2: "HTTP/2", UPGRADED: "upgraded connections", UNREADABLE: "unreadable HTTP"}

@@ -2,7 +2,7 @@
 
 A rule that applies after the run can hide a bug.  So `rule_for` lets none apply to an invalid run, and each must say
 how much of one campaign it may take.  A seed that is left out is evidence for no claim.  Before you add a rule, try to
-decide the case before the run: from the subject's file, or in `harness.fit.availability.service_stops`.
+decide the case before the run: from the subject file, or in `harness.fit.availability.service_stops`.
 """
 
 from __future__ import annotations
@@ -184,7 +184,7 @@ _RULES = (
     Rule(
         "one-node-does-not-serve",
         "a bundled campaign tries a cluster of one node, which does not start or serve before its first fault",
-        "The subject's file does not ask for such a cluster.",
+        "The subject file does not ask for such a cluster.",
         "leave out the campaign",
         WholeCampaign(),
         _one_node_does_not_serve,
@@ -193,7 +193,7 @@ _RULES = (
     Rule(
         "size-refused",
         "the seed has drawn a large cluster, or one that is not 3f + 1, and its nodes exit or refuse before any serves",
-        "The subject's file does not ask for that size.",
+        "The subject file does not ask for that size.",
         "leave out the seed",
         WholeCampaign(),
         _size_refused,
@@ -206,7 +206,7 @@ _RULES = (
         "leave out the seed",
         WholeCampaign(),
         _idle_with_any_seed,
-        cure="let the client give up sooner, or raise round_s in the subject's file",
+        cure="let the client give up sooner, or raise round_s in the subject file",
     ),
     Rule(
         "too-few-answers",
@@ -232,7 +232,7 @@ _RULES = (
         "Some servers fail to form a cluster now and then, and no seed repeats that.",
         "leave out the seed",
         Half(grace=2),
-        cure="raise start_s in the subject's file",
+        cure="raise start_s in the subject file",
     ),
     Rule(
         "time-over",

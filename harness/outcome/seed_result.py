@@ -23,7 +23,7 @@ class Try(msgspec.Struct, frozen=True):
     kept: str | None
 
     def line(self) -> str:
-        return f"try {self.number} was repeated, because {RETRY_WORDS[self.reason]}: {self.kept or 'not stored'}"
+        return f"attempt {self.number} was retried, because {RETRY_WORDS[self.reason]}: {self.kept or 'not stored'}"
 
 
 class SeedResult(msgspec.Struct, frozen=True):
@@ -69,7 +69,7 @@ class SeedResult(msgspec.Struct, frozen=True):
     restart_s: float | None = None
     """How long real nodes took to serve again after a kill, if the run shows that."""
     operation_s: float | None = None
-    """The processor time of a simulated server's whole run, divided by its operations."""
+    """The CPU time of a simulated server's whole run, divided by its operations."""
     transport: str = ""
     unmet: dict[str, str] = {}
     """What each checker found that the campaign does not expect: an anomaly, or "unknown"."""

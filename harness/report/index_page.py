@@ -145,7 +145,7 @@ def _untested(overview: Overview) -> Iterator[Markup]:
 def _repeated_tries(overview: Overview) -> Iterator[Markup]:
     tries = [run for run in overview.runs if run.retried is not None]
     if tries:
-        yield tag("h2", f"Repeated tries: {len(tries)}")
+        yield tag("h2", f"Retries: {len(tries)}")
         yield _runs(tries, overview.subjects)
 
 

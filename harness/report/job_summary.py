@@ -54,7 +54,7 @@ def _returned_bugs(night: Compared) -> Iterator[str]:
     if not night.returned:
         return
     first, *others = night.returned
-    yield from (f"The run of this bug is {literal(first.run)}. To repeat it:", "", *fenced([first.command]), "")
+    yield from (f"The run of this bug is {literal(first.run)}. To reproduce it:", "", *fenced([first.command]), "")
     if others:
         yield from (*_some([f"also returned: {bug.bug}" for bug in others]), "")
 
@@ -122,7 +122,7 @@ def _campaigns(overview: Overview) -> Iterator[str]:
         passed, runs = sum(tally.passed for tally in tallies), sum(tally.judged for tally in tallies)
         line = f"{subject}: {passed} of {count(runs, 'run')} passed, in {campaigns}"
         if repeated := sum(tally.retried for tally in tallies):
-            line += f"; repeated tries: {repeated}"
+            line += f"; retries: {repeated}"
         yield f"- {literal(line)}"
 
 

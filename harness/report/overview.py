@@ -347,7 +347,7 @@ def tonight(trend: Trend) -> str:
 
 def repeated(retried: Retried) -> str:
     """Why another try followed a run."""
-    return f"try {retried.number} was repeated, because {RETRY_WORDS[retried.reason]}"
+    return f"attempt {retried.number} was retried, because {RETRY_WORDS[retried.reason]}"
 
 
 def seen(failure: Failure, night: Compared | None) -> str:

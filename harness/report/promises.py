@@ -279,7 +279,7 @@ def _ticks(samples: Sequence[Sample], cost: CommitCost | None) -> Promise:
     sentences = [f"the specification is missed: a phase takes up to {times(factor(runs))} its ticks."]
     if cost is not None:
         sentences.append(why_ticks_are_missed(cost))
-    held = "The budgets in the subject's file" if has_claimed_budgets else "The campaigns' budgets"
+    held = "The budgets in the subject file" if has_claimed_budgets else "The campaigns' budgets"
     sentences.append(f"{held} held {in_runs}.")
     return Promise(TICKS, "partly", " ".join(sentences), columns, rows)
 

@@ -122,7 +122,7 @@ def _schedule(run: StoredRun) -> Iterator[Markup]:
         yield from way
         yield tag("h3", "The same by node")
     yield latency_plot(shown.evidence, first) or diagram(shown.evidence, first, messages)
-    yield tag("p", "Repeat it:")
+    yield tag("p", "Reproduce it:")
     yield command(run.repeat)
     if run.schedule:
         yield tag("details", tag("summary", "The schedule in words"), lines(run.schedule))

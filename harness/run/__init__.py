@@ -6,7 +6,7 @@
     nemesis.py     starts and ends the faults.  reactive/ has the faults that follow what the nodes do
     timetable.py   the clock of both.  It waits for real nodes that are late with their restart
     recorder.py    writes the history, and store.py the folder of the run
-    where.py       chooses the backend and the subject, also for a replay after the subject's file has changed
+    where.py       chooses the backend and the subject, also for a replay after the subject file has changed
 
 After the heal, these modules act.  The checker that judges each is on the right:
 

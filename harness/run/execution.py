@@ -177,7 +177,7 @@ def execute(
     """Run `plan` and judge it.  With a `directory`, store the plan, the history, the verdict and the nodes' files
     there.  With `record_messages`, an invalid simulated run also keeps the messages between its nodes.  With
     `repeat`, a simulated program runs twice for a failure.  If `sampled`, an asyncio program also does for some seeds.
-    With `spin_s`, its hang is assumed after so much processor time.  That is a guess for a search, and no verdict.
+    With `spin_s`, its hang is assumed after so much CPU time.  That is a guess for a search, and no verdict.
 
     The caller must check `plan_obstacles` first.  Faults that the backend cannot do are skipped, as the history says.
     `progress` is called each second with the share of the load that is over.  A file that cannot be stored does not

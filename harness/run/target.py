@@ -63,12 +63,12 @@ def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Rep
     """Return the plan at `path`, to run as the stored run did, unless `backend` or `subject` says otherwise.
 
     A plan without a history beside it runs with the reference mesh in the simulator.  The plan follows a changed
-    subject's file as far as it can.  Raises BadInput.
+    subject file as far as it can.  Raises BadInput.
     """
     found = find(path, PLAN)
     stored, where, instead = _as_stored(found, backend, subject)
     plan, about_changes = with_changed_subject(stored, where)
-    if plan is stored and read_packed(found.parent) is not None:  # the subject's file was packed with this plan
+    if plan is stored and read_packed(found.parent) is not None:  # the subject file was packed with this plan
         about_changes = None
     return Replay(plan, where, "; ".join(filter(None, [instead, about_changes])) or None)
 
@@ -202,7 +202,7 @@ def subject_file_of(header: Header, history: Path) -> Path | None:
 
 
 def _places(entry: SubjectEntry, history: Path) -> Iterator[Path]:
-    """Yield where the subject's file may be now, the best place first.  The project may have moved, or be a copy."""
+    """Yield where the subject file may be now, the best place first.  The project may have moved, or be a copy."""
     roots = [*history.resolve().parents, Path.cwd(), *Path.cwd().parents]
     if entry.in_project:
         yield from (root / entry.in_project for root in roots)

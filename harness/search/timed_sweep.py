@@ -90,7 +90,7 @@ class SweepOptions:
 
 
 class KnownOf(NamedTuple):
-    """`subject` is a subject's file.  With `only_backend`, its failures on other real backends are left out."""
+    """`subject` is a subject file.  With `only_backend`, its failures on other real backends are left out."""
 
     subject: Path | None
     only_backend: str | None = None

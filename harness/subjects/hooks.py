@@ -65,7 +65,7 @@ class AssumedHooks:
     def difference(self, report: Collection[str]) -> str | None:
         """Return what the user should write, if the report of the started node (`own_hooks`) says otherwise."""
         adapter = self._subject.adapter_file.name
-        file = self._subject.file.name if self._subject.file else "the subject's file"
+        file = self._subject.file.name if self._subject.file else "the subject file"
         owner = "the object that start returns" if self._subject.is_asyncio else "Client"
         unseen = f"but the source of {adapter} does not show that"
         if self._signs is False and has(SIGN) in report:

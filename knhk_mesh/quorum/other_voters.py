@@ -16,7 +16,7 @@ from knhk_mesh.quorum.roster_history import roster_tag
 
 def lost_journal(epoch: int) -> str:
     """Why a voter abstains, and what helps.  The words continue a sentence that begins with the voter."""
-    return f"has lost its journal, and does not vote; to repair it, restart all voters with epoch {epoch + 1}"
+    return f"has lost its journal, and does not vote; to fix this, restart all voters with epoch {epoch + 1}"
 
 
 class OtherVoters:

@@ -407,7 +407,7 @@ def test_the_harness_judges_it_by_its_command_line_alone(campaign: str, validity
     outcome = execute(plan, backend="local", subject=subject, directory=RunDirectory.in_store(tmp_path, campaign, 3))
     if validity == "invalid" and outcome.verdict.load == "outside":  # the missing writes may then be late
         notes = next(result.notes for result in outcome.verdict.results if result.checker == "durability")
-        assert "is absent from the final reads" in notes[0] and "no idle processor" in notes[0]
+        assert "is absent from the final reads" in notes[0] and "no idle CPU" in notes[0]
         return
     assert outcome.verdict.validity == validity, outcome.verdict
     found = set(failing_anomalies(outcome.verdict))

@@ -67,5 +67,5 @@ def test_its_campaigns_are_valid(name, built, tmp_path, capsys, nightly):
 def test_its_planted_bug_is_found(built, tmp_path, capsys):
     (tmp_path / "cut.toml").write_text(CUT)
     code, printed = run(tmp_path / "cut.toml", built / "planted-bug.toml", tmp_path), capsys.readouterr().out
-    assert code == 1 or (code == 2 and "no idle processor" in printed)
+    assert code == 1 or (code == 2 and "no idle CPU" in printed)
     assert "is absent from the final reads" in printed  # a lost write, or on a busy machine one that may be late

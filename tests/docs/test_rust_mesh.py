@@ -55,7 +55,7 @@ def test_the_node_keeps_the_contract(subject_with, capsys):
 def test_the_node_passes_the_acceptance_test(subject_with, transport, capsys):
     status = main(["run", "acceptance", "--subject", subject_with(), "--transport", transport])
     output = capsys.readouterr().out
-    assert status == 0 or (status == 2 and "no idle processor" in output), output
+    assert status == 0 or (status == 2 and "no idle CPU" in output), output
 
 
 @pytest.mark.parametrize(("defect", "anomaly", "campaign"), DEFECTS)

@@ -40,7 +40,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--commit", default="HEAD", help="the commit to measure")
     parser.add_argument("--against", metavar="COMMIT", help="an earlier commit, for comparison")
     parser.add_argument("--tries", type=_positive, default=3, help="first seeds for each bug")
-    parser.add_argument("--seconds", type=_positive, default=120, help="processor seconds for each try")
+    parser.add_argument("--seconds", type=_positive, default=120, help="CPU seconds for each try")
     parser.add_argument("--jobs", type=_positive, default=processors(), help="tries at a time")
     parser.add_argument("--store", type=Path, default=ROOT / "store" / "scoreboard", help="where the tries are kept")
     parser.add_argument("--draw", type=int, metavar="SEED", help="only draw new held-out mutations, for these commits")
@@ -76,7 +76,7 @@ def _score(options: argparse.Namespace) -> int:
         commit: table.times_of([tries[commit][bug.full_name, seed] for seed, bug in wanted], options.seconds)
         for commit in commits
     }
-    _print_table([["processor seconds", *times], *table.bug_rows(times)])
+    _print_table([["CPU seconds", *times], *table.bug_rows(times)])
     _print_table([[f"within {options.seconds} s", *times], *table.subject_rows(times)])
     if worse := table.worse_subjects(times[commits[0]], times[commits[-1]]):
         print(f"\n{commits[-1]} finds fewer bugs of: {', '.join(worse)}")

@@ -75,8 +75,8 @@ def test_only_a_result_that_the_defect_has_caused_is_a_catch(subject, result, wr
 @pytest.mark.parametrize(
     ("output", "advised", "changes"),
     [
-        ("not ready; raise start_s in the subject's file", {}, {"start_s": "60.0"}),
-        ("not ready; raise start_s in the subject's file", {"start_s": "60.0"}, {"start_s": "120.0"}),
+        ("not ready; raise start_s in the subject file", {}, {"start_s": "60.0"}),
+        ("not ready; raise start_s in the subject file", {"start_s": "60.0"}, {"start_s": "120.0"}),
         ("node 0 is not ready after 30 s (start_s)", {}, {"start_s": "60.0"}),
         ("set is_asyncio = true", {}, {"is_asyncio": "true"}),
         ("set is_asyncio = true", {"is_asyncio": "true"}, {}),

@@ -1,4 +1,4 @@
-"""One Redis server, a shop that enqueues jobs, and two workers.  The subject's file has the library's commands."""
+"""One Redis server, a shop that enqueues jobs, and two workers.  The subject file has the library's commands."""
 
 import shlex
 import sys

@@ -1,4 +1,4 @@
-"""Builds the Go program, and writes a subject's file for each program here: correct, and with its bug."""
+"""Builds the Go program, and writes a subject file for each program here: correct, and with its bug."""
 
 import argparse
 import json
@@ -52,7 +52,7 @@ def build_go(directory: Path) -> None:
 
 
 def write_subject(program: Program, directory: Path, *, planted: bool) -> Path:
-    """Write the subject's file into the directory, where `build_go` puts the Go program, and return its path."""
+    """Write the subject file into the directory, where `build_go` puts the Go program, and return its path."""
     if program.language == "go":
         command = ["./node", program.workload]
     else:

@@ -4,7 +4,7 @@ import pymysql
 
 from knhk import Refused
 
-ROLLED_BACK = (1020, 1205, 1213)  # the row has changed since it was read; a time-out at a lock; a deadlock
+ROLLED_BACK = (1020, 1205, 1213)  # the row has changed since it was read; a timeout at a lock; a deadlock
 APPEND = "insert into test.lists values (%s, %s) on duplicate key update list = concat(list, ' ', values(list))"
 
 

@@ -82,7 +82,7 @@ func (n *node) answer(r *http.Request) (int, object) {
 		}
 		return 200, object{"members": names}
 	case route == "POST /leave":
-		n.members.Leave(time.Second) // a time-out only means that no peer was told
+		n.members.Leave(time.Second) // a timeout only means that no peer was told
 		return 200, object{}
 	case route == "GET /status":
 		peers := []object{}

@@ -110,7 +110,7 @@ class NeverSyncs(Node):
 
 
 class RefusesLate(Node):
-    """phantom-entry: a node refuses a write after a time-out, although a leader may have it."""
+    """phantom-entry: a node refuses a write after a timeout, although a leader may have it."""
 
     def give_up(self, number):
         if pending := self.pending.pop(number, None):

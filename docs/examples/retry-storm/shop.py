@@ -1,7 +1,7 @@
 """A shop that keeps its orders in a database, and asks again if the database is slow.
 
 The database serves 250 queries per second, so 100 requests per second are no problem.  But once its queue is longer
-than the shop's time-out, each request becomes four queries, and the queue never gets short again.  The repaired
+than the shop's timeout, each request becomes four queries, and the queue never gets short again.  The repaired
 database skips a query whose caller has given up.
 """
 

@@ -43,7 +43,7 @@ SHORT_TTL_S = 1
 CODES = {"temporary-failure": SERVER_FAILURE, "no-such-name": NO_SUCH_NAME, "late": 0}
 NO_LOOK_UPS = "no node has looked up another node's name, so faults of DNS had nothing to hit"
 NO_LATER_LOOK_UPS = (
-    "a dns fault met no look-up, as when connections stay open or answers are cached; a reset during the fault makes "
+    "a dns fault met no lookup, as when connections stay open or answers are cached; a reset during the fault makes "
     "nodes connect again"
 )
 Tell = Callable[[int, str, dict[str, Any]], None]

@@ -51,7 +51,7 @@ def bench() -> Iterator[str]:
     for nodes in SIZES:
         cost = cost_of(nodes)
         yield (
-            f"{nodes:,} nodes: {cost.command.seconds:.1f} processor seconds, peak {cost.command.peak_mb:,.0f} MB, "
+            f"{nodes:,} nodes: {cost.command.seconds:.1f} CPU seconds, peak {cost.command.peak_mb:,.0f} MB, "
             f"plan {cost.plan_bytes / MEGABYTE:.1f} MB, history {cost.history_bytes / MEGABYTE:.0f} MB, "
             f"{cost.frames:,} frames, {cost.command.verdict}"
         )

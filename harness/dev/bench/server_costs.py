@@ -145,7 +145,7 @@ def line(title: str, cost: Cost) -> str:
     most_frequent = sorted(cost.calls.items(), key=lambda item: -item[1])[:KINDS_SHOWN]
     kinds = ", ".join(f"{name} {count:.0f}" for name, count in most_frequent)
     return (
-        f"etcd, {NODES} nodes, {title}: {cost.processor_s * 1000:.1f} ms of processor time,"
+        f"etcd, {NODES} nodes, {title}: {cost.processor_s * 1000:.1f} ms of CPU time,"
         f" {cost.own_s * 1000:.1f} of them ours; {sum(cost.calls.values()):.0f} held calls ({kinds})"
     )
 

@@ -93,7 +93,7 @@ def weak_models(path: Path) -> Iterator[str]:
         history = partial(replicate, size, workload=workload, crashes=time_outs)
         _write(path, history())
         valid = _median(command, repeats)
-        yield f"{size:,} transactions of {workload} with {time_outs:.0%} time-outs, {model}: {valid}"
+        yield f"{size:,} transactions of {workload} with {time_outs:.0%} timeouts, {model}: {valid}"
         if not time_outs:
             continue
         is_causal = model == "causal"

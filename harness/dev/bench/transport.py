@@ -68,7 +68,7 @@ def _line(name: str, readings: Sequence[tuple[float, float]]) -> str:
     cost = statistics.median(cost for _, cost in readings)
     return (
         f"{name:32} {statistics.median(rates):9,.0f} messages/s ({rates[0]:,.0f} to {rates[-1]:,.0f}), "
-        f"{cost:.0f} us of processor for one sent and one received"
+        f"{cost:.0f} us of CPU time for one sent and one received"
     )
 
 

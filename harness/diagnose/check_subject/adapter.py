@@ -459,10 +459,10 @@ def _dials_of(run: Result) -> list[Dialled]:
 def _without_peers(subject: Subject) -> str:
     """A file with `nodes` or roles fixes the cluster, so --nodes is refused there.  So is `nodes` beside roles."""
     if not subject.roles:
-        return "for a single server, use --nodes 1, and put nodes = 1 into the subject's file"
+        return "for a single server, use --nodes 1, and put nodes = 1 into the subject file"
     if subject.nodes:
-        return "for a single server, put nodes = 1 into the subject's file"
-    return "if no node needs another, say networked = false in the subject's file"
+        return "for a single server, put nodes = 1 into the subject file"
+    return "if no node needs another, say networked = false in the subject file"
 
 
 def _tell_probe(what: str, findings: Iterable[str]) -> bool:

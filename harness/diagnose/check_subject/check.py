@@ -107,7 +107,7 @@ def check_subject(
     subject, project = read_subject(path), find_project()
     require(nodes is None or nodes >= 1, "--nodes", "", "is at least 1")
     fixed = size_of(subject.layout)
-    require(not fixed or nodes in (None, fixed), "--nodes", "", f"is not possible: the subject's file says {fixed}")
+    require(not fixed or nodes in (None, fixed), "--nodes", "", f"is not possible: the subject file says {fixed}")
     crdts = msgspec.structs.replace(subject, types=tuple(type for type in subject.types if type in WORKLOADS))
     contract = partial(_check_contract, crdts, transport) if crdts.types and subject.kind.contract else None
     if contract is None or subject.kind.hosted:

@@ -45,7 +45,7 @@ def _read_after(trial: Trial, item: Item, action: str, value: Any) -> Iterator[s
         if "objects" in trial.subject.takes and shows(trial.read(trial.writer, item._replace(name=f"{item.name}-2"))):
             seen = f"read of another key returned what {action} wrote to {item.name!r}"
             takes = json.dumps([word for word in trial.subject.takes if word != "objects"])
-            remedy = f"if the system has only one object, put takes = {takes} in the subject's file"
+            remedy = f"if the system has only one object, put takes = {takes} in the subject file"
             if trial.subject.kind.has_adapter:
                 remedy += ", or store the key with each value, and let the read return only the values of its key"
             if trial.subject.kind.judged_by_protocol:  # its file has no `takes`

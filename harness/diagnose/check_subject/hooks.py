@@ -26,9 +26,9 @@ def findings(run: Result, calm: Result) -> Iterator[str]:
     if not found.hashed:
         yield Note("digest gives no hash, so a changed block never comes with its matching hash")
     if not found.signed:
-        yield Note("sign has mended no signature. That is right only if no message is signed")
+        yield Note("sign has replaced no signature. That is right only if no message is signed")
     elif unsigned := found.kinds - found.signed:
-        yield Note(f"sign mends {kinds(found.signed)}, and nothing in {kinds(unsigned)}")
+        yield Note(f"sign replaces the signature of {kinds(found.signed)}, and none of {kinds(unsigned)}")
     if undecoded := sum(int(event.evidence.get("undecoded", 0)) for _, event in run.evidence.faults):
         yield Note(f"{undecoded} frames were no message for the harness, and will never be changed")
 

@@ -18,7 +18,7 @@ def advice(trial: Trial, what: str, seconds: float, *, may_shorten: bool) -> Not
     if seconds <= assumed * CLOSE and (seconds >= assumed / CLOSE or not may_shorten):
         return Note(f"{what} took {seconds:.1f} s; the campaigns assume round_s = {assumed:g}, which fits")
     round_s = min(max(0.1, seconds), ROUND_S.le or seconds)
-    return Note(f"{what} took {seconds:.1f} s; put round_s = {round_s:.2g} into the subject's file")
+    return Note(f"{what} took {seconds:.1f} s; put round_s = {round_s:.2g} into the subject file")
 
 
 def spread(trial: Trial) -> Iterator[str]:

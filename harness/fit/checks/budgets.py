@@ -1,4 +1,4 @@
-"""Gives the budgets in a subject's file to each check `latency` that names none.
+"""Gives the budgets in a subject file to each check `latency` that names none.
 
 The bundled campaigns with such a check also get their load from the file.  Their runs have these parts:
 

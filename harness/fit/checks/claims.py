@@ -178,7 +178,7 @@ def with_durable_keys(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_claims(plan: Plan, subject: Subject) -> Plan:
-    """Give each key of CLAIMS that the subject's file sets to its checkers, as the option of the same name."""
+    """Give each key of CLAIMS that the subject file sets to its checkers, as the option of the same name."""
     for key, checkers in CLAIMS.items():
         if claimed := getattr(subject, key):
             for checker in checkers:
@@ -194,7 +194,7 @@ def with_claims(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_tick_budgets(plan: Plan, subject: Subject) -> Plan:
-    """Give the checker `ticks` the budgets in the subject's file, unless its campaign has chosen others."""
+    """Give the checker `ticks` the budgets in the subject file, unless its campaign has chosen others."""
     written = next((check.options for check in plan.checks if check.name == ticks.NAME), {})
     if subject.ticks is None or not {"budget", "floor"}.isdisjoint(written):
         return plan
@@ -256,7 +256,7 @@ def with_data_in_memory(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_stops_under_skew(plan: Plan, subject: Subject) -> Plan:
-    """Let the nodes of an adapter stop under a skew, unless the subject's file claims that they cope with one."""
+    """Let the nodes of an adapter stop under a skew, unless the subject file claims that they cope with one."""
     if not subject.kind.has_adapter or "clock" in subject.offers or "skew" in subject.tolerates:
         return plan
     may_skew = plan.is_open or any(_may_skew(planned.fault) for planned in plan.faults)

@@ -1,4 +1,4 @@
-"""Gives a plan the `deadline_s` of the subject's file, when the plan is made and when it is replayed.
+"""Gives a plan the `deadline_s` of the subject file, when the plan is made and when it is replayed.
 
 Bundled campaigns get that deadline while they are fitted.  A user's campaign gets it here, unless the campaign has its
 own.  So a plan's deadline may be shorter than the subject's on purpose, and a replay must keep it.  For that reason
@@ -42,7 +42,7 @@ def with_subjects_deadline(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_deadline(plan: Plan, asked_ns: int) -> Plan:
-    """Return the plan with a longer deadline that the subject's file asks for."""
+    """Return the plan with a longer deadline that the subject file asks for."""
     cluster = replace(plan.cluster, deadline_ns=asked_ns)
     deadline = observation_named(plan.adapter).deadline(cluster, plan.core, plan.operations)
     if deadline.total_ns <= plan.deadline.total_ns:  # a computed deadline stays; that of a shrunk plan may be longer

@@ -12,7 +12,7 @@ from harness.subjects.subject import Subject
 WAIT_NS = 2 * 3600 * SECOND
 """Twice the longest common time until a broker delivers a job again."""
 EVENTS = 120_000
-"""An event or a system call costs about 50 µs, so a wait takes less than 10 s of processor time."""
+"""An event or a system call costs about 50 µs, so a wait takes less than 10 s of CPU time."""
 EVENTS_WITHOUT_BACKGROUND = 5_000
 
 

@@ -1,4 +1,4 @@
-"""Takes out of a bundled campaign what the subject's file gives up with the key `unclaimed`.
+"""Takes out of a bundled campaign what the subject file gives up with the key `unclaimed`.
 
 What goes follows from the evidence of the claim: its kinds of faults, or the campaigns that exist only for it.
 A user's campaign stays as it is written.

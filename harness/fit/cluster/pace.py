@@ -1,6 +1,6 @@
 """Fits the times of a campaign to the subject's round: the time in which it replaces a leader, or spreads a write.
 
-Under a latency of SLOW_MS or more, an adapter gets more clients and a longer time-out, because its nodes may have to
+Under a latency of SLOW_MS or more, an adapter gets more clients and a longer timeout, because its nodes may have to
 ask another node for each request.
 """
 
@@ -84,7 +84,7 @@ def with_load_beyond_restarts(campaign: Campaign, restart_s: float) -> Campaign 
 
 
 def for_remote_calls(campaign: Campaign) -> Campaign:
-    """Give a campaign with a slow network the clients and the time-out for nodes that ask another node each time.
+    """Give a campaign with a slow network the clients and the timeout for nodes that ask another node each time.
 
     A service with a remote store does so.  With the few clients of a mesh, most of its load would never begin.
     """

@@ -1,4 +1,4 @@
-"""Draws the size of the cluster, unless the subject's file fixes it.
+"""Draws the size of the cluster, unless the subject file fixes it.
 
 The subject has not asked for a drawn size, so it may refuse one.  A subject that takes the size is judged as usual.
 """

@@ -1,7 +1,7 @@
 """Turns the poor network of a campaign into faults, so that the nodes start and recover on a good one.
 
 The bundled campaigns were written for the reference mesh, whose deadline follows from the network.  Another system has
-its own time-outs, and promises no service while its requests are too slow for them.
+its own timeouts, and promises no service while its requests are too slow for them.
 
 A class or a command keeps a latency below 50 ms, and the reference mesh keeps the whole network.
 """

@@ -1,4 +1,4 @@
-"""Leaves the optional actions that an adapter lacks, or that the subject's file gives up, out of a plan."""
+"""Leaves the optional actions that an adapter lacks, or that the subject file gives up, out of a plan."""
 
 from __future__ import annotations
 

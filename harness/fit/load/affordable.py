@@ -16,7 +16,7 @@ from harness.plan.commands import DRIVER_EVERY_NS, PARALLEL_CLIENTS
 from harness.plan.limits import SECOND
 
 LOAD_COST_S, SWARM_LOAD_COST_S = 0.15, 0.6
-"""What a second of load may cost, in seconds of processor time."""
+"""What a second of load may cost, in seconds of CPU time."""
 RATE_MIN = 10.0
 """With fewer operations a second, a short fault would meet none."""
 COMMANDS_SLOWDOWN_MAX = 3.0

@@ -4,7 +4,7 @@ On real nodes a run costs its length, so the load is dense.  In the simulator a 
 load has only a share of them, in a few bursts.  Within a burst it is as dense as written, so clients still race.
 
 The clients send as fast as they get answers.  That may take every processor of a small machine, so a full machine does
-not make these runs unknown.  A node that wastes processor time shows only in the later campaigns.
+not make these runs unknown.  A node that wastes CPU time shows only in the later campaigns.
 """
 
 from __future__ import annotations

@@ -70,7 +70,7 @@ def _objects(workload: Workload) -> int:
     if workload.owned:
         return KEYS_PER_NODE
     if workload.drains:
-        return 2  # the load takes nothing out of the second, so no time-out can excuse a loss there
+        return 2  # the load takes nothing out of the second, so no timeout can excuse a loss there
     if workload.sessions and not workload.nameless:  # a transaction names its own keys
         return SESSION_KEYS
     return 1

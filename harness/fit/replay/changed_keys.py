@@ -1,4 +1,4 @@
-"""Lets a replay follow the advice that a run has given about a key of the subject's file.
+"""Lets a replay follow the advice that a run has given about a key of the subject file.
 
 A plan notes the values that these keys had when it was made, so only a later change of the file changes a replay.  A
 key that only says how long to wait, or what is claimed, is put into the stored plan.  `round_s` moves every operation

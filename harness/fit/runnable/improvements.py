@@ -1,4 +1,4 @@
-"""Finds the changes of a subject's file, or of the backend, with which the most skipped campaigns could run.
+"""Finds the changes of a subject file, or of the backend, with which the most skipped campaigns could run.
 
 Each change is tried on a copy of the subject.  So a change is proposed only if it helps this subject on this machine.
 """

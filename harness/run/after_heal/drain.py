@@ -1,11 +1,11 @@
 """Empties an object after the heal, by repeating its final action until each node returns None.
 
-Only one request is in flight, because rival requests time out more often, and each time-out may hide a loss.
+Only one request is in flight, because rival requests time out more often, and each timeout may hide a loss.
 
 The drain comes at the deadline, because a broker may hold a message back for a while, or deliver it again.  If repeats
 are allowed, only the first reason is left.  `drain_early` then ends the wait as soon as none can be lost.  A dequeue
 from a cluster that still recovers could time out, and so excuse a loss.  An enqueue that times out excuses nothing.  So
-the early drain begins only when the nodes have taken a new message, and it ends for good at its first time-out.
+the early drain begins only when the nodes have taken a new message, and it ends for good at its first timeout.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 The wait comes before the new writes of `recovery`.  So the subject gets only what a longer deadline would give it.
 
 Idle virtual time is cheap, but a subject that polls is never idle.  So the wait has a limit of work.  Work is counted
-in the simulator's events, because processor time would end a replay at another place.  Only a subject that may do its
+in the simulator's events, because CPU time would end a replay at another place.  Only a subject that may do its
 writes in the background gets the whole limit.  Any other loss is rarely a delay, and a search has thousands of them.
 """
 

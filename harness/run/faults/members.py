@@ -41,7 +41,7 @@ from harness.support.errors import NotDone
 RETRY_NS = 100 * MILLISECOND
 RESTART_NS = 500 * MILLISECOND
 UNANSWERED_NS = SECOND
-"""An error after this time is taken for a time-out, whose request may still arrive."""
+"""An error after this time is taken for a timeout, whose request may still arrive."""
 
 
 class RunState(Protocol):

@@ -26,7 +26,7 @@ FIGURES = {
 """The figures that are kept, by checker."""
 UNKNOWN = "unknown"
 FULL_SHARE = "machine_full_share"
-"""The figure with the share of a run in which load from outside the run left no idle processor."""
+"""The figure with the share of a run in which load from outside the run left no idle CPU."""
 FULL_FROM = 0.25
 """From this share of outside load on, a measured time says more about the machine than about the subject."""
 

@@ -75,7 +75,7 @@ class Recorder:
         self.excused = Excuses()
         self.last_phase: Phase | None = None
         self.answered_late_at: int | None = None
-        """When a request of a client last succeeded after its time-out.  The history has no event for that."""
+        """When a request of a client last succeeded after its timeout.  The history has no event for that."""
 
     def record(self, event: Event) -> None:
         """Append `event`.  A set that was read is given as a whole list.

@@ -102,7 +102,7 @@ def accepted_bugs(project: Project, subject: Subject) -> AcceptedBugs:
 
 
 def corpus_folders(project: Project, subject: Path | None) -> list[Path]:
-    """Return the project's corpus, and that of the project in which the subject's file lies."""
+    """Return the project's corpus, and that of the project in which the subject file lies."""
     own = project_of_file(subject, project) if subject is not None else None
     return [project.corpus] if own is None or own.root == project.root else [project.corpus, own.corpus]
 

@@ -35,7 +35,7 @@ RUNS_MIN, RUNS_MAX, MISS_MAX = 3, 10, 0.05
 class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A known bug in one sentence, its anomalies, such as "durability/lost-write", and a plan that showed them.
 
-    `subject` is None for the project's subject and "" for the reference mesh.  Otherwise it is the subject's file,
+    `subject` is None for the project's subject and "" for the reference mesh.  Otherwise it is the subject file,
     relative to the entry.  A bug that the simulator does not show has another `backend`, and the whole plan,
     unless `shrink` has made that smaller.  There, `shown` of `replays` runs showed the bug when it was kept.
     """
@@ -122,7 +122,7 @@ def best_evidence(run: Path) -> Path:
 def entry_of_run(run: Path, subject: Path | None = None) -> Entry:
     """Return the failure of exactly this stored run, without its subject.  Raises BadInput.
 
-    `subject` is the subject's file, if the caller knows it.
+    `subject` is the subject file, if the caller knows it.
     """
     plan, where, _ = read_replay(run, backend=None, subject=subject)
     verdict = read_verdict(run)

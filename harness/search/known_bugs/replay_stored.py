@@ -144,7 +144,7 @@ def _take_result(
 def _gone(known: KnownFailures, failure: StoredFailure, result: Retest) -> str:
     where = where_to(failure.backend, known.subject)
     if not has_virtual_time(where.backend):
-        return "no longer shows, which proves no repair, because real nodes differ from run to run"
+        return "no longer shows, which proves no fix, because real nodes differ from run to run"
     if predates_corrections(failure.plan, where):
         known.not_fixed.add(failure.fingerprint)
         return NOT_FIXED

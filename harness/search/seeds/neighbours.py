@@ -44,7 +44,7 @@ def _failed_checkers(verdict: Verdict, plan: Plan) -> set[str]:
 
 
 def _crowded_share(outcome: Result, *, since: int) -> float:
-    """Return the share of the run from `since` on in which outside load left no idle processor."""
+    """Return the share of the run from `since` on in which outside load left no idle CPU."""
     evidence = outcome.evidence
     outside = lasted((time for time in evidence.starved if not time.own), Span(since, evidence.end))
     return outside / max(1, evidence.end - since)

@@ -268,7 +268,7 @@ class Coverage(msgspec.Struct):
             omissions.append(Omission(count, [f"faults not tested: {_fault_words(without_effect)}: {NO_EFFECT}"]))
         if self.retries:
             by_retry = Counter(self.retries)
-            lines = [f"repeated tries: {count}, because {RETRY_WORDS[retry]}" for retry, count in by_retry.items()]
+            lines = [f"retries: {count}, because {RETRY_WORDS[retry]}" for retry, count in by_retry.items()]
             omissions.append(Omission(_count(len(self.retries), "run"), lines, repeated=True))
         return omissions
 

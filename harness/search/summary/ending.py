@@ -81,7 +81,7 @@ def omissions(totals: SweepTotals) -> list[Omission]:
     if totals.abandoned and not _shows_unfinished(totals):
         found.append(Omission(counted(len(totals.abandoned), "unfinished run"), _unfinished(totals)))
     if totals.repeated:
-        line = f"batches repeated, because their worker died: {totals.repeated}"
+        line = f"batches retried, because their worker died: {totals.repeated}"
         found.append(Omission(f"the seeds of {counted(totals.repeated, 'dead worker')}", [line], repeated=True))
     return found
 

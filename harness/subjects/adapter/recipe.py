@@ -79,7 +79,7 @@ class Recipe(Functions):
         if not needs_command:
             return
         if hasattr(self._module, "start") and not hasattr(self._module, "command"):
-            remedy = "if its start(node) starts a Python program, put is_asyncio = true into the subject's file"
+            remedy = "if its start(node) starts a Python program, put is_asyncio = true into the subject file"
             remedy += ", beside the key that names this adapter"
             raise WrongAdapter(f"{self._name} was taken for a server's adapter, but has no command(node); {remedy}")
         self._require("command", "def command(node) or a def start(node)")

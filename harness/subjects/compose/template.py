@@ -34,7 +34,7 @@ start_s = 60       # the longest wait for the services to become ready
 
 """
 CLAIMS = """\
-# Calls between nodes get HTTP errors, look-ups fail, and addresses change. Add "lost-disks" if the data should
+# Calls between nodes get HTTP errors, lookups fail, and addresses change. Add "lost-disks" if the data should
 # survive the loss of a disk, and "dead-connections" if a firewall may drop connections silently.
 tolerates = ["http-errors", "dns"]
 # offers = ["clock"]  # if it should survive wrong clocks

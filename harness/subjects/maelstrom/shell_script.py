@@ -125,7 +125,7 @@ class Script:
             if word.has_value and "$" not in assignment:
                 environment[name] = f"{name}={os.path.expanduser(value)}"  # noqa: PTH111 - a value need not be a path
             else:
-                self.left_out.append(LeftOut(assignment, "only a value without variables goes into the subject's file"))
+                self.left_out.append(LeftOut(assignment, "only a value without variables goes into the subject file"))
         return environment
 
     def _place_after(self, words: list[Word], command: str) -> Place:

@@ -108,7 +108,7 @@ def left_out(test: MaelstromTest) -> dict[str, str]:
     for option in ("--node", "--nodes", "--nodes-file"):
         reasons[option] = "only the number of nodes is kept; their names are n0, n1 and so on"
     if test.test_count > 1:
-        reasons["--test-count"] = f"`knhk sweep {CAMPAIGN} --seeds 0-{test.test_count - 1}` repeats the test"
+        reasons["--test-count"] = f"`knhk sweep {CAMPAIGN} --seeds 0-{test.test_count - 1}` runs the test as often"
     options = {option: reasons[option] for option in test.given if option in reasons}
     return options | {clip(" ".join(words.split()), WORDS_SHOWN): reason for words, reason in test.unread}
 

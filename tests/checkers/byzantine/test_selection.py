@@ -290,7 +290,7 @@ def test_on_a_lossy_network_who_fell_silent_in_between_may_have_been_passed_over
     assert "too-few" in judge(header(), everybody(n0=hollow(picks)))[1]
 
 
-@pytest.mark.parametrize("why", ["a lossy network", "no idle processor"])
+@pytest.mark.parametrize("why", ["a lossy network", "no idle CPU"])
 def test_who_picks_nobody_in_most_rounds_is_not_excused_by_a_frame_now_and_then(why):
     made = header()
     hollow = [picked if number % 10 == 9 else [] for number, picked in enumerate(uniform(0))]

@@ -96,7 +96,7 @@ FAILED_PROOFS = {
 def test_a_proof_that_fails_beside_outside_load_names_the_load(fault):
     found = judged(on_a_busy_machine(*fault))
     assert (found.validity, found.load) == ("unknown", "outside")
-    assert ["no idle processor" in note for note in found.notes] == [True]
+    assert ["no idle CPU" in note for note in found.notes] == [True]
     assert judged(on_a_busy_machine(*fault, own=True)).load == "own"
     long_before = judged(on_a_busy_machine(*fault, busy_s=(0, 7)))
     assert (long_before.validity, long_before.load) == ("unknown", None)

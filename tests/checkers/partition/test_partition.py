@@ -279,7 +279,7 @@ ALARM = {0: SEEN, 1: [(3000.0, "partitioned"), *back(3000)]}
 def test_nobody_is_blamed_for_the_time_in_which_no_processor_was_idle(wrong, found):
     excused = run(**wrong)
     assert excused.validity == "unknown", excused
-    assert "no idle processor" in excused.notes[0]
+    assert "no idle CPU" in excused.notes[0]
     spared = {**wrong, "starved": [(node, at, for_ms * 0.99) for node, at, for_ms in wrong["starved"]]}
     the_anomaly(run(**spared), found)
 

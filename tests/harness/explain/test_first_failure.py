@@ -118,7 +118,7 @@ def test_a_time_out_is_no_refusal_and_a_busy_machine_is_no_report_of_the_node():
     starved = NodeEvent(node=0, name="starved", monotonic=0, wall=0, t=timed_out.t, data={"for_ns": 224_298_598})
     words = EventWords(History(book.history.header, [invoke, timed_out, starved]))
     assert words.say(3).endswith("no answer within 1 s")
-    assert words.say(4).endswith("the harness saw no idle processor on its machine for 224 ms")
+    assert words.say(4).endswith("the harness saw no idle CPU on its machine for 224 ms")
 
 
 @pytest.mark.parametrize(("waited_ms", "is_named"), [(300, False), (1500, True)])

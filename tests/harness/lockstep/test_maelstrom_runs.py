@@ -33,7 +33,7 @@ def anomalies_of(run):
 
 
 def second_run_line(run):
-    (line,) = [line for line in summary_lines(run.history, run.verdict) if line.startswith("  repeated: ")]
+    (line,) = [line for line in summary_lines(run.history, run.verdict) if line.startswith("  deterministic: ")]
     return line
 
 
@@ -93,7 +93,7 @@ def test_what_virtual_time_cannot_follow_is_unknown_and_its_processor_time_count
 
 def test_a_failure_repeats_exactly_and_its_diagram_has_a_column_for_the_service(tmp_path):
     run = run_odd(tmp_path, "stored")
-    assert run.verdict.validity == "invalid" and "exactly, with the same trace" in second_run_line(run)
+    assert run.verdict.validity == "invalid" and "had the same trace" in second_run_line(run)
     record = read_messages(run.path)
     ((number, name),) = record.services.items()
     assert name == "lin-kv"
@@ -118,7 +118,7 @@ def test_a_program_that_does_not_repeat_keeps_its_verdict_and_the_difference_is_
     assert run.verdict.validity == "invalid"
     assert not [result for result in run.verdict.results if result.validity == "unknown"]
     line = second_run_line(run)
-    assert "not exactly" in line and '"size": 1}}`; in the second run `' in line
+    assert "deterministic: no" in line and '"size": 1}}`; in the second run `' in line
 
 
 def test_a_script_pauses_kills_and_skews_a_program(tmp_path):

@@ -285,8 +285,8 @@ def test_a_repeated_try_is_counted_and_shown_with_its_reason(store, tmp_path):
     (tally,) = found["campaigns"]
     assert found["failures"] == [] and (tally["runs"], tally["passed"], tally["retried"]) == (2, 1, 1)
     for name in ("index.html", "x-1.html"):
-        assert "1 was repeated, because load from outside" in (tmp_path / "report" / name).read_text()
-    assert "1 of 1 run passed, in 1 campaign; repeated tries: 1" in (tmp_path / "report/summary.md").read_text()
+        assert "1 was retried, because load from outside" in (tmp_path / "report" / name).read_text()
+    assert "1 of 1 run passed, in 1 campaign; retries: 1" in (tmp_path / "report/summary.md").read_text()
 
 
 def test_copied_runs_have_their_own_pages_and_quoted_commands(store, tmp_path):

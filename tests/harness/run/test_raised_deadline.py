@@ -59,7 +59,7 @@ def trace_hash(output: str) -> str:
 @pytest.mark.smoke
 def test_the_advice_works_for_a_new_run_and_for_a_replay(capsys) -> None:
     code, failed = run()
-    assert code == 1 and "`deadline_s` in the subject's file" in " ".join(capsys.readouterr().out.split())
+    assert code == 1 and "`deadline_s` in the subject file" in " ".join(capsys.readouterr().out.split())
     set_deadline(30)
     assert run()[0] == 0
     of_new_run = trace_hash(capsys.readouterr().out)

@@ -138,7 +138,7 @@ def test_load_does_not_excuse_prompt_answers_that_never_change(tmp_path, busy, s
 )
 def test_load_may_explain_nodes_that_are_slow(tmp_path, busy, sees, read):
     verdict = run(tmp_path, sees, read=read, reads=0).verdict if sees != "True" else run(tmp_path, read=read).verdict
-    assert verdict.validity == "unknown" and "no idle processor" in str(verdict.results)
+    assert verdict.validity == "unknown" and "no idle CPU" in str(verdict.results)
 
 
 def test_load_may_explain_the_refusals_of_a_server_that_waits_for_a_processor(tmp_path, busy):

@@ -102,7 +102,7 @@ def swept(tmp_path, monkeypatch):
 def test_a_late_run_is_tried_again_alone_and_counted(swept, tmp_path):
     result = swept("late")
     assert (result.exit_code, result.seeds, result.at_once) == (EXIT_VALID, 5, 2)
-    assert result.coverage.lines()[-1].startswith("repeated tries: 1, because other runs")
+    assert result.coverage.lines()[-1].startswith("retries: 1, because other runs")
     first, second = sorted(tmp_path.glob("tiny/*Z-0"))
     assert "neighbours" in (first / RETRIED).read_text() and not (second / RETRIED).exists()
     times = {run: [*map(float, Path(run, "verdict.json").read_text().split())] for run in tmp_path.glob("tiny/*Z-*")}

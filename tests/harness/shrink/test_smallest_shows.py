@@ -134,7 +134,7 @@ def test_a_replay_says_whether_it_reproduced_the_failure(shrunk, tmp_path, monke
     main(["replay", str(shrunk.path / "smallest"), "--store", str(tmp_path / "again")])
     output = capsys.readouterr().out
     assert ("was not reproduced" if repaired else "was reproduced") in output
-    assert ("proves no repair" in output) == real
+    assert ("proves no fix" in output) == real
 
 
 def test_a_search_without_time_returns_the_earlier_schedule(shrunk, where, monkeypatch):

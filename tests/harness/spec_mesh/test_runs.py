@@ -44,7 +44,7 @@ def run(tmp_path, capsys, without_shrinking):
 @pytest.mark.real_nodes
 def test_the_correct_node_passes_the_acceptance_test_with_samples_from_its_spans(run, tmp_path):
     status, output = run("acceptance", "spans")
-    assert status == 0 or (status == 2 and "no idle processor" in output), output
+    assert status == 0 or (status == 2 and "no idle CPU" in output), output
     verdict = json.loads(next(tmp_path.glob("store/**/verdict.json")).read_text())
     figures = {result["checker"]: result["figures"] for result in verdict["results"]}
     assert "convergence" in figures and figures["read_only"]["writes_without_quorum"] > 0

@@ -1,4 +1,4 @@
-// What all programs share: messages, and calls with a time-out.
+// What all programs share: messages, and calls with a timeout.
 //
 // Each request has its own goroutine. A goroutine holds the node's one lock, except while it waits in call or sleep.
 // So the programs need no locks of their own.

@@ -1,4 +1,4 @@
-"""What all programs here share: messages, calls with a time-out, and a small event loop.
+"""What all programs here share: messages, calls with a timeout, and a small event loop.
 
 Each request runs as a coroutine. It runs alone until it awaits `call` or `sleep`, so the programs need no locks.
 The loop is our own because importing asyncio would cost more than most simulated runs.

@@ -22,7 +22,7 @@ class Inbox:
         self._filled.set()
 
     async def take_all(self, timeout_s: float) -> "list[tuple[Link | None, object]]":
-        """Return all that has come, so that one sync of the disk can serve it all; or nothing after the time-out."""
+        """Return all that has come, so that one sync of the disk can serve it all; or nothing after the timeout."""
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 await self._filled.wait()

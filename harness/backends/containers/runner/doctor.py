@@ -53,7 +53,7 @@ def describe(info: dict[str, Any]) -> str:
         "cgroup v2": cgroups == "2",
         "AppArmor": "name=apparmor" in security,
         "SELinux": "name=selinux" in security,
-        "this processor": info.get("Architecture") != "x86_64",
+        "this CPU": info.get("Architecture") != "x86_64",
     }
     facts = f"{version} on {info.get('OperatingSystem', '?')}, {info.get('Architecture', '?')}, cgroup v{cgroups}"
     differences = ", ".join(name for name, differs in untested.items() if differs)

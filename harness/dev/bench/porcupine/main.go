@@ -1,4 +1,4 @@
-// Checks history files with Porcupine, and prints each verdict and the processor time: porcupine MODEL SECONDS MB FILE...
+// Checks history files with Porcupine, and prints each verdict and the CPU time: porcupine MODEL SECONDS MB FILE...
 package main
 
 import (
@@ -152,7 +152,7 @@ func main() {
 	fmt.Println(usage())
 }
 
-// usage returns the processor time in seconds, and the peak memory in KiB.
+// usage returns the CPU time in seconds, and the peak memory in KiB.
 func usage() (float64, int64) {
 	var used syscall.Rusage
 	syscall.Getrusage(syscall.RUSAGE_SELF, &used)

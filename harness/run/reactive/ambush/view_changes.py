@@ -103,7 +103,7 @@ class ViewChangeRunner:
     async def _break_next_round(self, step: int, away: list[int], random: Random) -> list[int]:
         """Let the others change their leader, and return the witness of its round.
 
-        The witness will be cut off.  If it were the next leader, that would cost a further time-out.
+        The witness will be cut off.  If it were the next leader, that would cost a further timeout.
         """
         present = [node for node in self._nodes if node not in away]
         partition = links_between([away, present])

@@ -49,7 +49,7 @@ AS_ON_LINUX = {
         time.sleep(0.05)
         print(signal.sigpending(), arm(deleted, 1), ctypes.get_errno())
     """,
-    "a timer of processor time does not count a wait": """
+    "a timer of CPU time does not count a wait": """
         timer = create(time.CLOCK_PROCESS_CPUTIME_ID)
         print(arm(timer, 50.5), rest(timer), arm(timer, 0.1))
         time.sleep(0.2)

@@ -33,7 +33,7 @@ def nanosleep(tree: Tree, thread: Thread) -> int:
 def clock_nanosleep(tree: Tree, thread: Thread) -> int:
     clock, flags, time_at, rest_at = thread.arguments[:4]
     if as_int(clock) not in WALL_CLOCKS + MONOTONIC_CLOCKS:
-        raise refuse("clock_nanosleep with a clock of processor time")
+        raise refuse("clock_nanosleep with a clock of CPU time")
     if not flags & TIMER_ABSTIME:
         return _sleep_for(tree, thread, time_at, rest_at)
     thread.deadline = thread.process.memory.read_time(time_at) + SLACK_NS

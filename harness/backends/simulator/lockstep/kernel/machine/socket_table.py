@@ -48,7 +48,7 @@ def refused(what: str) -> Decision:
 
 EMULATED, BY_THE_KERNEL = Decision(Fate.EMULATED), Decision(Fate.KERNEL)
 ONLY_TIMING = no_effect("it changes only when bytes travel, and the seed decides that")
-ONLY_SPEED = no_effect("it only saves processor time, which is no virtual time")
+ONLY_SPEED = no_effect("it only saves CPU time, which is no virtual time")
 NO_ROUTERS = no_effect("the simulated network has one path, no routers and no priorities")
 NO_FRAGMENTS = no_effect("a datagram travels in one piece, whatever its size")
 NO_URGENT_DATA = no_effect("no peer can send urgent data")
