@@ -121,7 +121,7 @@ def _patient_start(request: pytest.FixtureRequest) -> None:
     """On a busy machine, a node in a container may need longer to start than the harness allows."""
     if request.node.get_closest_marker("containers"):
         monkeypatch = request.getfixturevalue("monkeypatch")
-        monkeypatch.setattr("harness.backends.real.readiness.READY_SECONDS", PATIENCE_S)
+        monkeypatch.setattr("harness.backends.real.readiness.READY_TIMEOUT_S", PATIENCE_S)
 
 
 @pytest.fixture

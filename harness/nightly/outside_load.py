@@ -18,7 +18,7 @@ from typing import NamedTuple
 import psutil
 
 from harness.backends.real.own_load import Usage, used_between
-from harness.backends.real.starvation import IDLE_MIN, Ticks, processor_ticks
+from harness.backends.real.starvation import IDLE_MIN, CpuTimes, read_cpu_times
 from harness.workers.room import TICKS_PER_S
 
 EVERY_S = 0.5
@@ -35,7 +35,7 @@ class ProcessorTime(NamedTuple):
 
 
 class _Reading(NamedTuple):
-    machine: Ticks
+    machine: CpuTimes
     processes: dict[int, Usage]
 
 
@@ -48,7 +48,7 @@ class LoadMeter:
 
     def look(self) -> None:
         processors = os.sched_getaffinity(0) if psutil.LINUX else set()
-        machine, last = processor_ticks(processors=processors), self._last
+        machine, last = read_cpu_times(processors=processors), self._last
         if machine is None:
             return
         if last is None:

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 import psutil
 
-from harness.backends.real.starvation import processor_ticks
+from harness.backends.real.starvation import read_cpu_times
 
 BUSY_MAX = 0.7
 """The share of the processors that all clusters may use on average.  The rest is for bursts, such as a node's start."""
@@ -55,7 +55,7 @@ class Reading(NamedTuple):
 def read_machine(cgroup: Path = CGROUP) -> Reading | None:
     """Measure this machine, within the limits of its container.  Return None on other systems than Linux."""
     allowed = os.sched_getaffinity(0) if psutil.LINUX else set()
-    ticks = processor_ticks(processors=allowed)
+    ticks = read_cpu_times(processors=allowed)
     if ticks is None:
         return None
     processors = float(len(allowed))

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 from nacl.signing import SigningKey
 
-from harness.backends.real.configuration import make_node_files, write_configuration
+from harness.backends.real.configuration import make_credentials, write_configuration
 from harness.backends.simulator.reference_mesh import node_config
 from harness.plan.campaign import Campaign, Cluster, Load, NodeLimits, WorkloadSpec
 from harness.plan.compiler import compile_campaign
@@ -28,7 +28,7 @@ PLAN = compile_campaign(CAMPAIGN, 1, source="small")
 
 
 def test_real_and_simulated_nodes_have_the_limits_of_the_campaign(tmp_path):
-    nodes = [make_node_files() for _ in range(2)]
+    nodes = [make_credentials() for _ in range(2)]
     path = write_configuration(
         tmp_path, PLAN.cluster, 0, nodes, network="n", listen="127.0.0.1:7000", control="127.0.0.1:7001",
         peer_addresses={1: "127.0.0.1:8000"}, authority=SigningKey.generate(),

@@ -42,11 +42,11 @@ def _support(plan: Plan, subject: Subject) -> Support:
 def _obstacles(plan: Plan, subject: Subject) -> list[str]:
     """Raises BadInput if an image is missing."""
     from harness.backends.docker.engine import problem_here
-    from harness.backends.real.capabilities import versions
+    from harness.backends.real.capabilities import subject_versions
 
     if problem := _setup_obstacle(subject):
         return [problem]
-    for version in versions(plan, subject):
+    for version in subject_versions(plan, subject):
         if not version.image:
             return [f"{version.name} names no image for containers"]
         if problem := problem_here((version.image,)):

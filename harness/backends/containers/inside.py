@@ -63,7 +63,7 @@ class Inside:
     def resident_bytes(self, instance: int) -> int:
         return sum(resident_bytes(self._workshop.client, container) for container in self._containers_of(instance))
 
-    def unseen_processor_ns(self, instances: Iterable[int]) -> int:
+    def unseen_cpu_ns(self, instances: Iterable[int]) -> int:
         """Outside the runner, the harness sees the containers' processes and counts them itself.  Does not block."""
         if runner_name() is None:
             return 0

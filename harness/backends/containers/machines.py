@@ -219,8 +219,8 @@ class ContainerMachines(LocalMachines):
         nodes = self.members(self.processes.copy())
         return {node: size for node in nodes if (size := self.inside.resident_bytes(node))}
 
-    def unseen_processor_ns(self) -> int:
-        return self._inside.unseen_processor_ns(self.processes.copy()) if self._inside else 0
+    def unseen_cpu_ns(self) -> int:
+        return self._inside.unseen_cpu_ns(self.processes.copy()) if self._inside else 0
 
     # Disks.
 

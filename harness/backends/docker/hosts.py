@@ -19,11 +19,11 @@ from harness.backends.docker.machines import NODE_HOME, DockerMachines, in_threa
 from harness.backends.docker.tunnel import LOOPBACK
 from harness.backends.docker.workshop import archive_of, last_words
 from harness.backends.real.configuration import CONFIG
-from harness.backends.real.contract import ContractControl
+from harness.backends.real.contract_control import ContractControl
 from harness.backends.real.hosts import ClockLead, Hosts, for_all
-from harness.backends.real.readiness import node_answers, relay_answers
+from harness.backends.real.readiness import wait_for_node, wait_for_relay
+from harness.backends.real.relay_network import RelayNetwork
 from harness.backends.real.udp_relay import make_relay_token, relay_command
-from harness.backends.real.wiring import Relay
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError
@@ -43,7 +43,7 @@ class DockerHosts(Hosts):
         super().__init__(machines, network, DockerControl(machines, network))
 
 
-class DockerNetwork(Relay):
+class DockerNetwork(RelayNetwork):
     def __init__(self, machines: DockerMachines) -> None:
         super().__init__(machines)
         self._machines, self._containers = machines, machines.container
@@ -93,7 +93,7 @@ class DockerNetwork(Relay):
                 raise HostError(f"the relay does not start: {last_words(container)}")
 
         port = self._machines.tunnel.publish(host, RELAY_API_PORT)
-        return await relay_answers(ToxiproxyServer(LOOPBACK, port, token=token), check)
+        return await wait_for_relay(ToxiproxyServer(LOOPBACK, port, token=token), check)
 
     def _start_relay_container(self, command: list[str], files: bytes) -> Any:
         """`files` is an archive.  It goes into a volume, because the rest of the container is read-only."""
@@ -162,8 +162,8 @@ class DockerControl(ContractControl):
 
     def _install(self, instance: int) -> None:
         subject = self._machines.subjects[instance]
-        if instance in self._liars or not subject.image:  # our images have their own commands
-            self._machines.create(instance, LIAR_IMAGE if instance in self._liars else NODE_IMAGE, None)
+        if instance in self._byzantine or not subject.image:  # our images have their own commands
+            self._machines.create(instance, LIAR_IMAGE if instance in self._byzantine else NODE_IMAGE, None)
         else:
             self._machines.create(instance, subject.image, subject.command_for(Path(NODE_HOME) / CONFIG))
         self._put(instance, partial(self._configure, instance, control=f"0.0.0.0:{CONTROL_PORT}", data=NODE_DATA))
@@ -185,4 +185,4 @@ class DockerControl(ContractControl):
                 said = last_words(self._machines.container[node])
                 raise HostError(f"node {node} {died or 'does not answer'} while starting: {said}")
 
-        await node_answers(*self.address(node), check)
+        await wait_for_node(*self.address(node), check)

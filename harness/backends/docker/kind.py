@@ -21,17 +21,17 @@ def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
 
 def _support(plan: Plan, subject: Subject) -> Support:
     from harness.backends.docker.requirements import CAPABILITIES
-    from harness.backends.real.capabilities import only_with, real_support
+    from harness.backends.real.capabilities import real_support, wrong_wiring_reason
 
-    against = {} if plan.cluster.wiring == "direct" else {"filter": only_with("docker", "direct")}
+    against = {} if plan.cluster.wiring == "direct" else {"filter": wrong_wiring_reason("docker", "direct")}
     return real_support("docker", plan, subject, CAPABILITIES, against)
 
 
 def _obstacles(plan: Plan, subject: Subject) -> list[str]:
     from harness.backends.docker.requirements import missing_here, overlaps
-    from harness.backends.real.capabilities import real_node_obstacles, versions
+    from harness.backends.real.capabilities import real_node_obstacles, subject_versions
 
-    subjects = versions(plan, subject)
+    subjects = subject_versions(plan, subject)
     no_image = [
         f"{version.name} names no image for containers"
         for version in subjects

@@ -25,7 +25,7 @@ from harness.backends.real import collector
 from harness.backends.real.configuration import DATA
 from harness.backends.real.machines import Machines
 from harness.backends.real.shortage import Shortage
-from harness.backends.real.starvation import Ticks
+from harness.backends.real.starvation import CpuTimes
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError
@@ -159,7 +159,7 @@ class DockerMachines(Machines):
 
         After `stop`, this also reports errors of the engine at the end of the run.
         """
-        lacking = self.shortage.look(self._disk)
+        lacking = self.shortage.check_disk(self._disk)
         watched = self._watcher.broken() if self._watcher is not None else None
         return lacking or watched or self.tunnel.broken or self._unasked
 
@@ -245,7 +245,7 @@ class DockerMachines(Machines):
     def containers(self) -> frozenset[str]:
         return frozenset(self._workshop.containers if self._workshop else ())
 
-    def remote_processors(self) -> Callable[[], Ticks] | None:
+    def remote_cpu_reader(self) -> Callable[[], CpuTimes] | None:
         return self.tunnel.processor_ticks if self.tunnel.leads_to_other_machine else None
 
     def memory(self) -> dict[int, int]:
@@ -268,7 +268,7 @@ class DockerMachines(Machines):
             if artifacts is not None:
                 await self._gather(lambda node: disks.keep(self.container[node], artifacts / self.folder(node)))
         finally:
-            self.shortage.look(self._disk)  # a last time, because the removal frees disk space
+            self.shortage.check_disk(self._disk)  # a last time, because the removal frees disk space
             workshop, self._workshop = self._workshop, None
             if self._watcher is not None:
                 self._watcher.close()

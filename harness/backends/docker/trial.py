@@ -11,7 +11,7 @@ from harness.backends.docker.engine import RELAY_IMAGE, connect, engine_errors
 from harness.backends.docker.machines import NODE_MEMORY
 from harness.backends.docker.tunnel import LOOPBACK, Tunnel, start_gateway
 from harness.backends.docker.workshop import Workshop, last_words
-from harness.backends.real.readiness import relay_answers
+from harness.backends.real.readiness import wait_for_relay
 from harness.support.errors import HostError
 
 
@@ -41,4 +41,4 @@ def _ask_a_relay(workshop: Workshop, tunnel: Tunnel) -> None:
         if late:
             raise HostError(tunnel.broken or "a test container runs, but another in its network does not reach it")
 
-    asyncio.run(relay_answers(ToxiproxyServer(LOOPBACK, port), check))
+    asyncio.run(wait_for_relay(ToxiproxyServer(LOOPBACK, port), check))

@@ -30,7 +30,7 @@ from harness.backends.docker.engine import RELAY_IMAGE, TIMEOUT_S, engine_errors
 from harness.backends.docker.gateway import CHUNK_BYTES, CLOCK, CLOCKS, CLOSE, DATA, OPEN, Frame, read_frame
 from harness.backends.docker.workshop import Workshop
 from harness.backends.real.hosts import ClockLead
-from harness.backends.real.starvation import EVERY_S, Ticks
+from harness.backends.real.starvation import CPU_POLL_INTERVAL_S, CpuTimes
 from harness.support.errors import HostError
 from harness.support.last_words import last_words
 
@@ -91,7 +91,7 @@ class Tunnel:
         self._numbers = itertools.count()
         self._clock_readings: asyncio.Queue[bytes] = asyncio.Queue()
         self._gateway_errors = b""
-        self._ticks = self._ticks_given = Ticks(0, 0)
+        self._ticks = self._ticks_given = CpuTimes(0, 0)
         self._looks_without_news = 0
 
     def open(self, attached: Any) -> None:
@@ -119,7 +119,7 @@ class Tunnel:
     def leads_to_other_machine(self) -> bool:
         return self.clock_lead.monotonic != 0
 
-    def processor_ticks(self) -> Ticks:
+    def processor_ticks(self) -> CpuTimes:
         """Return the time of the processors of another machine.  Call this every EVERY_S.
 
         If the gateway has not answered since the last call, it has had no processor.  That counts as one busy tick.
@@ -128,7 +128,7 @@ class Tunnel:
         if ticks is self._ticks_given:
             self._looks_without_news += 1
         self._ticks_given = ticks
-        return Ticks(ticks.idle, ticks.total + self._looks_without_news)
+        return CpuTimes(ticks.idle, ticks.total + self._looks_without_news)
 
     def close(self) -> None:
         thread, self._thread = self._thread, None
@@ -230,7 +230,7 @@ class Tunnel:
                 await self._read_clocks()
             self._is_settled.set()
             while True:
-                await asyncio.sleep(EVERY_S / 3 if self.leads_to_other_machine else CLOCK_EVERY_S)
+                await asyncio.sleep(CPU_POLL_INTERVAL_S / 3 if self.leads_to_other_machine else CLOCK_EVERY_S)
                 await self._read_clocks()
         except TimeoutError:
             self._break(f"has not answered for {TIMEOUT_S} s")
@@ -240,7 +240,7 @@ class Tunnel:
         self._send(Frame(CLOCK))
         async with asyncio.timeout(TIMEOUT_S):
             monotonic, wall, idle, total = CLOCKS.unpack(await self._clock_readings.get())
-        self._ticks = Ticks(idle, total)
+        self._ticks = CpuTimes(idle, total)
         lead = self.clock_lead
         self.clock_lead = ClockLead(
             corrected_lead(lead.monotonic, asked=asked_monotonic, reading=monotonic, answered=time.monotonic_ns()),

@@ -19,7 +19,7 @@ from harness.backends.local.disk_image import disk_images
 from harness.backends.local.ports import free_ports
 from harness.backends.local.processes import Process, missing_for_all
 from harness.backends.local.slow_syncs import strace
-from harness.backends.real.readiness import READY_SECONDS
+from harness.backends.real.readiness import READY_TIMEOUT_S
 from harness.backends.real.udp_relay import make_relay_token, relay_command
 from harness.support.places import ROOT
 from harness.support.system import USE_LINUX
@@ -52,7 +52,7 @@ async def _start_relay() -> str:
         command = relay_command(sys.executable, f"127.0.0.1:{port}", Path(directory))
         process = Process(command, log=Path(directory) / "log", directory=ROOT)
         try:
-            until = time.monotonic() + READY_SECONDS
+            until = time.monotonic() + READY_TIMEOUT_S
             while True:
                 try:
                     return ToxiproxyServer("127.0.0.1", port, token=token).version()

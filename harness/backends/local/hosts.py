@@ -12,11 +12,11 @@ from harness.backends.local.machines import LOG, AddressTaken, LocalMachines
 from harness.backends.local.ports import free_ports
 from harness.backends.local.processes import Process, missing_for_all
 from harness.backends.real.configuration import CONFIG, DATA
-from harness.backends.real.contract import ContractControl
-from harness.backends.real.hosts import LIAR, Hosts, for_all
-from harness.backends.real.readiness import READY_SECONDS, node_answers, relay_answers
+from harness.backends.real.contract_control import ContractControl
+from harness.backends.real.hosts import BYZANTINE_MODULE, Hosts, for_all
+from harness.backends.real.readiness import READY_TIMEOUT_S, wait_for_node, wait_for_relay
+from harness.backends.real.relay_network import RelayNetwork
 from harness.backends.real.udp_relay import make_relay_token, relay_command
-from harness.backends.real.wiring import Relay
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
@@ -53,7 +53,7 @@ class LocalHosts(Hosts):
                     raise HostError(str(error)) from None
 
 
-class Loopback(Relay):
+class Loopback(RelayNetwork):
     def __init__(self, machines: LocalMachines) -> None:
         super().__init__(machines)
         self._machines = machines
@@ -91,7 +91,7 @@ class Loopback(Relay):
             if code is not None or late:
                 raise HostError(f"the relay does not start: {said}")
 
-        return await relay_answers(ToxiproxyServer(LOCALHOST, port, token=token), check)
+        return await wait_for_relay(ToxiproxyServer(LOCALHOST, port, token=token), check)
 
 
 class LocalControl(ContractControl):
@@ -122,13 +122,13 @@ class LocalControl(ContractControl):
         if node in self.failpoints and node not in self._machines.processes:  # only for the node's first process
             environment[FAILPOINTS] = ",".join(self.failpoints[node])
         command = subject.command_for(home / CONFIG)
-        if node in self._liars:
-            command = [sys.executable, "-P", "-m", LIAR, "run", "--config", str(home / CONFIG)]
+        if node in self._byzantine:
+            command = [sys.executable, "-P", "-m", BYZANTINE_MODULE, "run", "--config", str(home / CONFIG)]
         self._machines.killed.discard(node)  # after a failed start, the node counts as one that has ended by itself
         try:
             process = Process(command, log=home / LOG, directory=subject.directory, environment=environment)
         except OSError as error:
-            self._machines.shortage.blame(error)
+            self._machines.shortage.note_error(error)
             raise HostError(f"{subject.name}: {command[0]} cannot be started: {error.strerror}") from None
         self._machines.run(node, process)
 
@@ -141,9 +141,9 @@ class LocalControl(ContractControl):
                 error = AddressTaken if code == EXIT_ADDRESS_IN_USE else NotReady
                 raise error(f"node {node} ended while starting (exit {code}): {process.last_words()}")
             if late:
-                raise NotReady(f"node {node} did not answer in {READY_SECONDS:g} s: {process.last_words()}")
+                raise NotReady(f"node {node} did not answer in {READY_TIMEOUT_S:g} s: {process.last_words()}")
 
-        await node_answers(*self.address(node), check)
+        await wait_for_node(*self.address(node), check)
 
     def failpoint(self, node: int) -> str | None:
         """The node wrote the failpoint's name to a file, which is removed here."""

@@ -27,7 +27,7 @@ from harness.backends.real import collector
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import for_all, keep_file, node_directory
 from harness.backends.real.machines import Machines
-from harness.backends.real.shortage import Shortage, too_few_files
+from harness.backends.real.shortage import Shortage, raise_open_files_limit
 from harness.plan.plan import Plan
 from harness.subjects.restart_policy import NEVER, RestartPolicy
 from harness.subjects.subject import Subject
@@ -84,7 +84,7 @@ class LocalMachines(Machines):
     @asynccontextmanager
     async def starting(self) -> AsyncIterator[None]:
         """Raises RunBroken if the start fails because this machine has run out of something, such as disk space."""
-        if few := too_few_files():
+        if few := raise_open_files_limit():
             raise RunBroken(few)
         await asyncio.to_thread(remove_leftovers)
         try:
@@ -94,8 +94,8 @@ class LocalMachines(Machines):
             await for_all(self.present, self.end_setup)
         except (HostError, OSError) as error:
             if isinstance(error, OSError):
-                self.shortage.blame(error)
-            if lacking := self.shortage.look(self._directory):
+                self.shortage.note_error(error)
+            if lacking := self.shortage.check_disk(self._directory):
                 raise RunBroken(lacking) from None
             raise error if isinstance(error, HostError) else HostError(str(error)) from None
 
@@ -129,7 +129,7 @@ class LocalMachines(Machines):
         try:
             return self._assertions.environment(instance, self.home(instance)) | self.exporter_variables(instance)
         except OSError as error:
-            self.shortage.blame(error)
+            self.shortage.note_error(error)
             raise HostError(f"{self.folder(instance)} gets no file for assertions: {error.strerror}") from None
 
     def new_output(self, node: int) -> str:
@@ -178,11 +178,11 @@ class LocalMachines(Machines):
         code = process.exit_code()
         if code is None or (code == 0 and node in self.leaving):
             return None
-        self.shortage.ended(f"node {node}", code)
+        self.shortage.note_exit(f"node {node}", code)
         return f"exit {code}: {process.last_words()}"
 
     def broken(self) -> str | None:
-        if lacking := self.shortage.look(self._directory) or self._unending:
+        if lacking := self.shortage.check_disk(self._directory) or self._unending:
             return lacking
         for process in self.processes.copy().values():
             if isinstance(process, Restarting) and process.problem:
@@ -319,11 +319,11 @@ class LocalMachines(Machines):
             if code != 0 and node < self._cluster.nodes and self._contract
         }
         for node in bad:
-            self.shortage.ended(f"node {node}", running[node].exit_code() or 0)
+            self.shortage.note_exit(f"node {node}", running[node].exit_code() or 0)
         return bad
 
     async def remove(self, artifacts: Path | None) -> None:
-        self.shortage.look(self._directory)  # a last time, before the directory is removed
+        self.shortage.check_disk(self._directory)  # a last time, before the directory is removed
         services, self.services = self.services, {}
         await self._end(*services.values())
         directory, self._directory = self._directory, None

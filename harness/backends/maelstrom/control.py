@@ -22,7 +22,7 @@ from harness.backends.maelstrom.pipes import PipedProgram
 from harness.backends.maelstrom.storm import StormWatch
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.configuration import DATA
-from harness.backends.real.hosts import ASK_SECONDS, NodeControl
+from harness.backends.real.hosts import REQUEST_TIMEOUT_S, NodeControl
 from harness.plan.limits import SECOND
 from harness.subjects.adapter.log import PRINT, Log
 from harness.subjects.maelstrom.failures import why_not_started
@@ -142,7 +142,7 @@ class MaelstromControl(NodeControl):
             (home / DATA).mkdir(exist_ok=True)
             program = PipedProgram(command, directory=home / DATA, log=home / LOG, printed=partial(self._printed, node))
         except OSError as error:
-            self._machines.shortage.blame(error)
+            self._machines.shortage.note_error(error)
             raise HostError(f"{command[0]} cannot be started: {error.strerror}") from None
         workload = self._subject.maelstrom_workload
         plan, earlier_lives = self._plan, self._starts[node]
@@ -236,7 +236,7 @@ class MaelstromControl(NodeControl):
         if answered is not None and not answered.done():
             answered.set_result(Answer(reply.outcome, reply.value, reply.error, breaks_contract=reply.malformed))
 
-    async def status(self, instance: int, timeout_s: float = ASK_SECONDS) -> Any:
+    async def status(self, instance: int, timeout_s: float = REQUEST_TIMEOUT_S) -> Any:
         """Return the status as the kernel knows it.  The protocol has no such question."""
         if not self._machines.runs(instance) or self._machines.paused(instance):
             raise NoAnswer(f"node {instance} does not run")
@@ -263,7 +263,7 @@ class MaelstromControl(NodeControl):
         events, self._events = self._events, []
         return events
 
-    async def last_look(self) -> None:
+    async def observe_after_load(self) -> None:
         """Raises CannotFollow if a program is stuck.  A workload without final reads would not show that."""
         for node, life in list(self._lives.items()):
             if not await life.program.still_reads(STUCK_SECONDS) and self._machines.runs(node):

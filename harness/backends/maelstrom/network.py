@@ -121,5 +121,5 @@ class OnLines(Handler):
     async def lift(self, name: str, fault: Cut | Link) -> Proof:
         return self.network.lift(name, fault)
 
-    async def take_back(self, name: str, fault: Cut | Link) -> None:
+    async def clean_up(self, name: str, fault: Cut | Link) -> None:
         self.network.lift(name, fault)

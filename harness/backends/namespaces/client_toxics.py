@@ -27,5 +27,5 @@ class OnClientToxics(Handler):
     async def lift(self, name: str, fault: ClientToxic) -> Proof:
         return cast(Proof, await asyncio.to_thread(cast(SwitchNetwork, self.network).call, "end_client_toxic", name))
 
-    async def take_back(self, name: str, fault: ClientToxic) -> None:
+    async def clean_up(self, name: str, fault: ClientToxic) -> None:
         await self.lift(name, fault)

@@ -32,7 +32,7 @@ from harness.backends.namespaces.restarted_programs import RestartedPrograms
 from harness.backends.namespaces.server_clocks import LocalClock, ServerClock, why_no_skew
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.configuration import DATA
-from harness.backends.real.hosts import ASK_SECONDS, NodeControl, for_all
+from harness.backends.real.hosts import REQUEST_TIMEOUT_S, NodeControl, for_all
 from harness.backends.supervision.exits import BETWEEN_STARTS, Exit, Exits, LastLook, OnRestart
 from harness.backends.supervision.role_start import NOT_LISTENING, RoleStart, health_method
 from harness.plan.bundled import CHECK_SUBJECT
@@ -183,7 +183,7 @@ class AdapterControl(NodeControl):
         if node not in self._joins or self._joins[node].done():
             self._joins[node] = asyncio.ensure_future(self._join_again(node))
 
-    async def last_look(self) -> None:
+    async def observe_after_load(self) -> None:
         machines = self._machines
         if not self.exits.last_exits or not all(
             machines.runs(node) and not machines.paused(node) for node in range(self._nodes)
@@ -241,7 +241,7 @@ class AdapterControl(NodeControl):
 
     set_clock = preset_clock
 
-    async def status(self, instance: int, timeout_s: float = ASK_SECONDS) -> Any:
+    async def status(self, instance: int, timeout_s: float = REQUEST_TIMEOUT_S) -> Any:
         """Return the status as the kernel knows it.  A client's answer could come from another node."""
         if not self._machines.runs(instance) or self._machines.paused(instance):
             raise NoAnswer(f"node {instance} does not run")

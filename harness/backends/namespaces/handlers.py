@@ -28,9 +28,9 @@ from harness.backends.namespaces.name_faults import OnLookUps, OnNewAddresses
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.namespaces.toxics import OnToxics
 from harness.backends.real import handlers
-from harness.backends.real.churn import Holds
-from harness.backends.real.frame_limit import OnSmallFrames
+from harness.backends.real.churn import NodeDownHandler
 from harness.backends.real.handler import Handler
+from harness.backends.real.small_frames import OnSmallFrames
 
 
 class OnPackets(Handler):
@@ -40,7 +40,7 @@ class OnPackets(Handler):
     async def lift(self, name: str, fault: Cut | Link) -> Proof:
         return await asyncio.to_thread(self.network.lift, name, fault)
 
-    async def take_back(self, name: str, fault: Cut | Link) -> None:
+    async def clean_up(self, name: str, fault: Cut | Link) -> None:
         await self.lift(name, fault)
 
 
@@ -52,31 +52,31 @@ class OnResets(Handler):
     async def lift(self, name: str, fault: Reset) -> Proof:
         return cast(Proof, await asyncio.to_thread(cast(SwitchNetwork, self.network).call, "end_resets", name))
 
-    async def take_back(self, name: str, fault: Reset) -> None:
+    async def clean_up(self, name: str, fault: Reset) -> None:
         await self.lift(name, fault)
 
 
 class OnSmallDatagrams(OnSmallFrames):
-    async def _look(self) -> None:
+    async def _poll(self) -> None:
         self._counts["switch"] = await asyncio.to_thread(cast(SwitchNetwork, self.network).call, "too_large")
 
 
-class OnMembers(Holds):
+class OnMembers(NodeDownHandler):
     """Stops a removed node, which may have ended by itself, and starts it as a joiner.  The nemesis does the rest."""
 
     async def inject(self, name: str, fault: Member) -> Proof:
         async def stop(node: int) -> None:
             await self.states.kill(name, node, wipe=False)
-            if not self.states.dead(node):
+            if not self.states.is_dead(node):
                 await self.states.hold_ended(name, node)
             await self.states.kill(name, node, wipe=fault.back == "wiped")
 
-        await self.states.each(fault.nodes, stop)
+        await self.states.for_each(fault.nodes, stop)
         return {}
 
     async def lift(self, name: str, fault: Member) -> Proof:
         cast(AdapterControl, self.control).joined |= dict.fromkeys(fault.nodes, fault.members)
-        await self.take_back(name, fault)
+        await self.clean_up(name, fault)
         return {}
 
 

@@ -11,15 +11,15 @@ from faults.kinds.pause_holder import IN_NODE, PauseHolder
 from harness.backends.local.machines import LocalMachines
 from harness.backends.local.processes import Process, stop_or_continue
 from harness.backends.namespaces.control import AdapterControl
-from harness.backends.real.handler import Handler, Means
+from harness.backends.real.handler import Handler, HandlerContext
 from harness.support.errors import HostError
 
 WAIT_S = 5.0
 
 
 class OnClientProcesses(Handler):
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._stopped: dict[str, Process] = {}
 
     async def inject(self, name: str, fault: PauseHolder) -> Proof:
@@ -33,10 +33,10 @@ class OnClientProcesses(Handler):
 
     async def lift(self, name: str, fault: PauseHolder) -> Proof:
         still = name not in self._stopped or await asyncio.to_thread(self._stopped[name].stopped)
-        await self.take_back(name, fault)
+        await self.clean_up(name, fault)
         return {"bites": int(still)}
 
-    async def take_back(self, name: str, fault: PauseHolder) -> None:
+    async def clean_up(self, name: str, fault: PauseHolder) -> None:
         process = self._stopped.pop(name, None)
         if process is not None and process not in self._stopped.values():
             await self._signal(process, signal.SIGCONT)

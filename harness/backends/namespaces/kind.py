@@ -33,7 +33,7 @@ def switch_support(backend: str, subject: Subject, own: Support) -> Support:
     from harness.backends.namespaces.handlers import HANDLERS
     from harness.backends.namespaces.lost_replies import why_no_lost_replies
     from harness.backends.namespaces.proxies import missing_tool
-    from harness.backends.real.capabilities import handled
+    from harness.backends.real.capabilities import handled_capabilities
 
     against = {
         **disk_support(spared=not subject.claims_durability),
@@ -44,7 +44,7 @@ def switch_support(backend: str, subject: Subject, own: Support) -> Support:
         "trigger": f"{subject.name} is {subject.kind.noun}, and does not report the steps that {{faults}} wait for",
         **own,
     }
-    return support_of(backend, subject, {*handled(HANDLERS), *disk_support(), *DAMAGE, "late"}, against)
+    return support_of(backend, subject, {*handled_capabilities(HANDLERS), *disk_support(), *DAMAGE, "late"}, against)
 
 
 def _support(plan: Plan, subject: Subject) -> Support:

@@ -66,10 +66,10 @@ class OnLostReplies(Handler):
                 listed = json.loads(await self._nft(node, f"list counters table ip {_table(name)}\n"))["nftables"]
                 resets += sum(entry["counter"]["packets"] for entry in listed if "counter" in entry)
         finally:
-            await self.take_back(name, fault)
+            await self.clean_up(name, fault)
         return {"bites": resets, "resets": resets}
 
-    async def take_back(self, name: str, fault: LostReply) -> None:
+    async def clean_up(self, name: str, fault: LostReply) -> None:
         for node in fault.nodes:  # with `add`, it is no error that the table is missing
             await self._nft(node, f"add table ip {_table(name)}\ndelete table ip {_table(name)}\n")
         await self._call("end_watches", name)

@@ -8,15 +8,15 @@ from typing import Any, cast
 from faults.fault import Proof
 from faults.kinds.in_middlebox import MiddleboxFault
 from harness.backends.namespaces.network import SwitchNetwork
-from harness.backends.real.handler import Handler, Means
+from harness.backends.real.handler import Handler, HandlerContext
 
 POLL_SECONDS = 0.05
 """The history has a hit about so long after it has happened."""
 
 
 class OnMiddlebox(Handler):
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._fetching = asyncio.Lock()
 
     async def inject(self, name: str, fault: MiddleboxFault) -> Proof:
@@ -31,7 +31,7 @@ class OnMiddlebox(Handler):
         await self._record_events()
         return cast(Proof, proof)
 
-    async def take_back(self, name: str, fault: MiddleboxFault) -> None:
+    async def clean_up(self, name: str, fault: MiddleboxFault) -> None:
         await self.lift(name, fault)
 
     async def _poll(self) -> None:
@@ -42,7 +42,7 @@ class OnMiddlebox(Handler):
     async def _record_events(self) -> None:
         async with self._fetching:
             for event in await self._call("take_events"):
-                self.run.tell(*event)
+                self.run.record_event(*event)
 
     async def _call(self, *message: Any) -> Any:
         return await asyncio.to_thread(cast(SwitchNetwork, self.network).call, *message)

@@ -22,14 +22,14 @@ class OnLookUps(Handler):
     async def lift(self, name: str, fault: Dns) -> Proof:
         return ready_for_faults(self.machines.dns).lift(name)
 
-    async def take_back(self, name: str, fault: Dns) -> None:
+    async def clean_up(self, name: str, fault: Dns) -> None:
         """The start is one step, so a failed one has left nothing."""
 
 
 class OnNewAddresses(Handler):
     async def inject(self, name: str, fault: NewAddress) -> Proof:
         nodes = ready_for_faults(self.machines.dns).movable(fault.nodes)
-        await self.states.each(nodes, partial(self.states.kill, name, wipe=False))
+        await self.states.for_each(nodes, partial(self.states.kill, name, wipe=False))
         return {}
 
     async def lift(self, name: str, fault: NewAddress) -> Proof:
@@ -41,12 +41,12 @@ class OnNewAddresses(Handler):
                 await asyncio.to_thread(network.call, "move", node, f"{move.new}/{move.prefix_length}")
                 moves.append(move)
 
-        await self.states.each(self._stopped(name, fault), move_node)
-        await self.take_back(name, fault)
+        await self.states.for_each(self._stopped(name, fault), move_node)
+        await self.clean_up(name, fault)
         return service.proof_of(fault, moves)
 
-    async def take_back(self, name: str, fault: NewAddress) -> None:
-        await self.states.undo_each(self._stopped(name, fault), partial(self.states.let_go, name))
+    async def clean_up(self, name: str, fault: NewAddress) -> None:
+        await self.states.undo_each(self._stopped(name, fault), partial(self.states.release, name))
 
     def _stopped(self, name: str, fault: NewAddress) -> list[int]:
         return [node for node in fault.nodes if self.states.holds(name, node)]

@@ -27,8 +27,8 @@ from harness.backends.namespaces.names import Names
 from harness.backends.namespaces.programs import Launch
 from harness.backends.namespaces.proxies import PROXY_LOG, Proxies, proxied_ports
 from harness.backends.real.hosts import Network, Sides, Traffic
-from harness.backends.real.links import is_shaped
-from harness.backends.real.wiring import reached
+from harness.backends.real.relay_network import reached_instance
+from harness.backends.real.relay_toxics import is_shaped
 from harness.plan.network import ordinary_link
 from harness.plan.settings import chosen_options
 from harness.subjects.adapter.adapter import Host
@@ -147,7 +147,7 @@ class SwitchNetwork(Network):
     def route(self, sides: Sides) -> None:
         nodes = self._seats
         links = [(source, target) for source in self._namespaces for target in range(nodes) if target != source % nodes]
-        self.call("route", [(*link, reached(*link, sides, nodes)) for link in links])
+        self.call("route", [(*link, reached_instance(*link, sides, nodes)) for link in links])
 
     def traffic(self, instance: int) -> Traffic:
         """The switch knows no connections, so it counts no answers."""
@@ -170,7 +170,7 @@ class SwitchNetwork(Network):
                 found += [(node, port) for port in await proxies.half_closed_ports()]
         return found
 
-    async def side_effect(self) -> str | None:
+    async def start_problem(self) -> str | None:
         half_closes = await self._half_closes()
         return half_close_words(*half_closes[0]) if half_closes else None
 

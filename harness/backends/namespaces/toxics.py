@@ -9,12 +9,12 @@ from typing import cast
 from faults.fault import Proof
 from faults.kinds.toxic import PortToxic
 from harness.backends.namespaces.network import SwitchNetwork
-from harness.backends.real.handler import Handler, Means
+from harness.backends.real.handler import Handler, HandlerContext
 
 
 class OnToxics(Handler):
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._proxies = cast(SwitchNetwork, self.network).proxies
         self._before: dict[str, Counter[tuple[int, int]]] = {}
 
@@ -28,7 +28,7 @@ class OnToxics(Handler):
         try:
             entered = await self._entered(fault) - self._before.pop(name)
         finally:
-            await self.take_back(name, fault)
+            await self.clean_up(name, fault)
         hit = sum(amount > fault.attributes.get("bytes", 0) for amount in entered.values())
         return {
             "bites": hit,
@@ -36,7 +36,7 @@ class OnToxics(Handler):
             "closes" if fault.type == "slow_close" else "bytes": entered.total(),
         }
 
-    async def take_back(self, name: str, fault: PortToxic) -> None:
+    async def clean_up(self, name: str, fault: PortToxic) -> None:
         await asyncio.gather(*(self._proxies[source].remove(name, fault, target) for source, target in fault.links))
 
     async def _entered(self, fault: PortToxic) -> Counter[tuple[int, int]]:

@@ -23,7 +23,7 @@ from harness.subjects import decisions
 
 ANSWER_BYTES_MAX = 16 * 1024 * 1024
 ANSWER_DEPTH_MAX = 32
-_WORDS = {
+_TYPE_NAMES = {
     "array": "a list",
     "bool": "a boolean",
     "float": "a fraction",
@@ -34,8 +34,8 @@ _WORDS = {
 Count = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
 _Text = Annotated[str, Meta(max_length=1000)]
 _Members = Annotated[list[_Text], Meta(max_length=10_000)]
-_QUESTIONS = ("digest", "status", "certificate", "members", decisions.ACTION)
-_STATUS = {"state": _Text, **dict.fromkeys(("accepted", "pending", "active", "rounds"), Integer | None)}
+_NODE_QUERIES = ("digest", "status", "certificate", "members", decisions.ACTION)
+_STATUS_FIELDS = {"state": _Text, **dict.fromkeys(("accepted", "pending", "active", "rounds"), Integer | None)}
 
 
 class NoAnswer(Exception):
@@ -47,7 +47,7 @@ class ContractBroken(NoAnswer):
 
 
 @contextmanager
-def said_on(route: str) -> Iterator[None]:
+def prefix_errors_with(route: str) -> Iterator[None]:
     """Put `route` in front of the message of a ContractBroken that the block raises."""
     try:
         yield
@@ -70,7 +70,7 @@ def decode(raw: bytes | bytearray) -> Any:
     try:
         told = decode_json(raw)
         # An answer with few brackets cannot be deep.  Most answers are one long list, so this saves time.
-        if raw.count(b"[") + raw.count(b"{") > ANSWER_DEPTH_MAX and _is_deep(told):
+        if raw.count(b"[") + raw.count(b"{") > ANSWER_DEPTH_MAX and _is_too_deep(told):
             raise RecursionError
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ContractBroken(f"{error}, and the contract says: an answer is JSON") from None
@@ -80,7 +80,7 @@ def decode(raw: bytes | bytearray) -> Any:
     return told
 
 
-def _is_deep(told: Any) -> bool:
+def _is_too_deep(told: Any) -> bool:
     level = [told]
     for _ in range(ANSWER_DEPTH_MAX):
         inner = [one.values() if isinstance(one, dict) else one for one in level if isinstance(one, dict | list)]
@@ -90,10 +90,10 @@ def _is_deep(told: Any) -> bool:
 
 def is_custom(op: Op) -> bool:
     """Whether the operation is one of a user's workload or fault, and so goes to POST /invoke."""
-    return op.type not in WORKLOADS if op.type else op.action not in _QUESTIONS
+    return op.type not in WORKLOADS if op.type else op.action not in _NODE_QUERIES
 
 
-def answer_to(ask: Op, told: Any) -> Answer:
+def parse_answer(ask: Op, told: Any) -> Answer:
     """Return the Answer for a response with status 200 and the JSON `told`.  Raises ContractBroken."""
     if not isinstance(told, dict):
         raise ContractBroken("the answer is no object, and the contract says: it is one")
@@ -112,7 +112,7 @@ def answer_to(ask: Op, told: Any) -> Answer:
         return Answer("ok", value=decisions.from_pairs(told.get("decisions")))
     if ask.action == "status":
         rule = '"state" is a text, what is counted an integer'
-        found = {name: _field(told, name, shape, rule) for name, shape in _STATUS.items()}
+        found = {name: _field(told, name, shape, rule) for name, shape in _STATUS_FIELDS.items()}
         return Answer("ok", value={name: value for name, value in found.items() if value is not None})
     if ask.action == "certificate":
         parts = ("statement", "votes")  # a checker judges their content
@@ -142,7 +142,7 @@ def _field(told: dict[str, Any], name: str, shape: Any, rule: str) -> Any:
     except msgspec.ValidationError as error:
         place, problem = split_place(str(error))
         got = problem.partition("got `")[2].rstrip("`")
-        said = f"is {_WORDS.get(got, got)}" if got else f"is wrong ({problem})"
+        said = f"is {_TYPE_NAMES.get(got, got)}" if got else f"is wrong ({problem})"
         if name not in told:
             said = "is missing"
         raise ContractBroken(f'"{name}{place}" {said}, and the contract says: {rule}') from None

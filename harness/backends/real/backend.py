@@ -26,20 +26,19 @@ from harness.backends.backend import Answer, Drift, FaultDone, NodeObserver, Op
 from harness.backends.disk_watch import IDLE, UNUSED
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.clock_origins import monotonic_lead
-from harness.backends.real.contract import ContractControl
+from harness.backends.real.contract_control import ContractControl
 from harness.backends.real.disk_faults import is_served, is_write
-from harness.backends.real.event_poller import EventPoller, ToldEvent
+from harness.backends.real.event_poller import EventPoller, ReportedEvent
 from harness.backends.real.faults import RealFaults
-from harness.backends.real.handler import Run
+from harness.backends.real.handler import RunState
 from harness.backends.real.handlers import HANDLERS, Handlers
-from harness.backends.real.hosts import ASK_SECONDS, Hosts
-from harness.backends.real.last_requests import LastRequests
-from harness.backends.real.looks import SECONDS as LOOK_SECONDS
-from harness.backends.real.looks import Looks
+from harness.backends.real.hosts import REQUEST_TIMEOUT_S, Hosts
 from harness.backends.real.own_load import OwnLoad
-from harness.backends.real.starvation import EVERY_S, Starvation, processor_ticks
-from harness.backends.real.telemetry import Receiver
-from harness.backends.real.tick_sources import TickSources
+from harness.backends.real.request_drain import RequestDrain
+from harness.backends.real.starvation import CPU_POLL_INTERVAL_S, Starvation, read_cpu_times
+from harness.backends.real.telemetry import TelemetryReceiver
+from harness.backends.real.tick_reader import TICKS_TIMEOUT_S, TickReader
+from harness.backends.real.tick_samples import TickSources
 from harness.backends.real.timers import Timers
 from harness.backends.real.twins import TWIN_EVENTS
 from harness.backends.warm_up import WarmedUp, WarmUp
@@ -51,18 +50,18 @@ from harness.subjects.subject import Subject
 from harness.support.ending import ending_signals
 from harness.support.errors import RunBroken
 
-EVENTS_EVERY_S = 0.2
-LAST_WORDS_SECONDS = 1.0
-WATCH_EVERY_S = 0.1
-MEMORY_EVERY_S = 0.5
-FAILPOINT_EVERY_S = 0.005
+EVENTS_POLL_INTERVAL_S = 0.2
+FINAL_FETCH_TIMEOUT_S = 1.0
+CRASH_POLL_INTERVAL_S = 0.1
+MEMORY_POLL_INTERVAL_S = 0.5
+FAILPOINT_POLL_INTERVAL_S = 0.005
 HEARTBEAT_NS = 2_000_000
-STANDSTILL_NS_MIN = 2_000_000
+STALL_NS_MIN = 2_000_000
 """The timers of an idle loop are up to a millisecond late."""
 STALL_NS_MAX = 3_000_000_000
 """If the harness itself stood still for longer than this, it has observed too little to judge the mesh."""
-ASKED_AT_ONCE_MAX = 10_000
-BROKEN_RULES_MAX = 10
+IN_FLIGHT_MAX = 10_000
+VIOLATIONS_MAX = 10
 """At most this many violations of the contract are recorded for each node."""
 DRIFTS_MAX = 1_000_000
 
@@ -102,18 +101,18 @@ class RealBackend:
         self._interrupted = False
         self._stopped = False
         self._up = False
-        self._receiver: Receiver | None = None
+        self._receiver: TelemetryReceiver | None = None
         self._observer: NodeObserver | None = None
         self._crashed: set[int] = set()
         self._restarting: set[int] = set()  # the nodes that have stopped under a skew
         self._broken_rules: dict[int, set[str]] = {}
         self._judges_ticks = subject.claims_ticks and any(check.name == "ticks" for check in plan.checks)
         self._has_ticks = self._judges_ticks or "ticks" in subject.offers
-        ticks_of: Callable[[int], Awaitable[Any]] = partial(self._get, path="/ticks", timeout_s=LOOK_SECONDS)
+        ticks_of: Callable[[int], Awaitable[Any]] = partial(self._get, path="/ticks", timeout_s=TICKS_TIMEOUT_S)
         if self._judges_ticks and "ticks" not in subject.offers:
-            ticks_of = TickSources(self._machines, subject.ticks or {}).told
+            ticks_of = TickSources(self._machines, subject.ticks or {}).report
             self._machines.collects_spans = subject.kind.contract
-        self._looks = Looks(
+        self._looks = TickReader(
             plan.cluster.nodes, ticks_of=ticks_of, tell=self._tell, breaks_contract=self._breaks_contract
         )
         self._made_at = time.monotonic_ns()
@@ -124,12 +123,12 @@ class RealBackend:
             breaks_contract=self._breaks_contract,
             clock_lead=self._own_clock_lead,
         )
-        self._last_requests = LastRequests(plan, subject)
+        self._last_requests = RequestDrain(plan, subject)
         self._triggers: list[tuple[Trigger, Callable[[], None]]] = []
         self._problem: BaseException | None = None
         bundled = [entry for entry in plan.objects if entry.type in WORKLOADS]
         samples = {(entry.name, ""): Op(entry.name, entry.type, "read") for entry in bundled}
-        self._run = Run(plan, subject, self._tell, samples, Counter(), Counter())
+        self._run = RunState(plan, subject, self._tell, samples, Counter(), Counter())
         self._faults = RealFaults(
             hosts,
             transport=plan.cluster.transport,
@@ -181,13 +180,13 @@ class RealBackend:
         for trigger, _ in self._triggers:
             self._contract.failpoints.setdefault(trigger.node, []).append(failpoint_of(trigger))
         if "telemetry" in self._plan.cluster.observe and "telemetry" in self._subject.offers:
-            self._receiver = Receiver(self._exported)
+            self._receiver = TelemetryReceiver(self._exported)
             self._contract.collector = await self._receiver.start()
         await self._hosts.start()
         await asyncio.to_thread(self._hosts.network.make_ordinary)
         self._up = True
         for node in range(self._plan.cluster.nodes):
-            if not self._faults.states.dead(node):
+            if not self._faults.states.is_dead(node):
                 self._tell(node, "started", {})
         if self._judges_ticks:
             await self._look()
@@ -240,7 +239,7 @@ class RealBackend:
             self._loop.stop()
 
     def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
-        if len(self._tasks) > ASKED_AT_ONCE_MAX:
+        if len(self._tasks) > IN_FLIGHT_MAX:
             self._loop.call_soon(done, Answer("fail", error=client_errors.TOO_MANY_REQUESTS))
         elif node >= self._plan.cluster.nodes and node not in self._faults.states.twins:
             self._loop.call_soon(done, Answer("fail", error="the twin does not run"))
@@ -252,7 +251,7 @@ class RealBackend:
     async def _invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         if ask.object:
             self._run.samples.setdefault((ask.object, "" if ask.type in WORKLOADS else ask.action), ask)
-        writes = is_write(ask, self._subject) and not self._faults.states.stopped(node)
+        writes = is_write(ask, self._subject) and not self._faults.states.is_stopped(node)
         self._run.writes[node] += writes
         answer = await self._control.invoke(node, ask)
         self._run.outcomes[node, is_served(ask, answer)] += writes
@@ -432,7 +431,7 @@ class RealBackend:
         if error is not None:
             self._fail(error)
 
-    async def _get(self, node: int, path: str, timeout_s: float = ASK_SECONDS, **query: str) -> Any:
+    async def _get(self, node: int, path: str, timeout_s: float = REQUEST_TIMEOUT_S, **query: str) -> Any:
         return await self._contract.get(node, path, timeout_s, **query)
 
     def _tell(self, node: int, name: str, data: dict[str, Any]) -> None:
@@ -441,14 +440,14 @@ class RealBackend:
         if self._observer is not None and (not is_twin or name == "events-lost"):
             self._observer(node, name, time.monotonic_ns(), time.time_ns(), data)
 
-    def _record(self, node: int, event: ToldEvent) -> None:
+    def _record(self, node: int, event: ReportedEvent) -> None:
         """Record an event that `node` has reported about itself."""
         is_twin, node = divmod(node, self._plan.cluster.nodes)
         if self._observer is not None and (not is_twin or event.name in TWIN_EVENTS):
             lead = self._control.clock_lead()
             self._observer(node, event.name, event.monotonic - lead.monotonic, event.wall - lead.wall, event.data)
 
-    async def _own_clock_lead(self, node: int, event: ToldEvent) -> int:
+    async def _own_clock_lead(self, node: int, event: ReportedEvent) -> int:
         """Return how far the node's monotonic clock is ahead of its machine's."""
         machine = self._control.clock_lead()
         status = partial(self._control.status, node)
@@ -464,8 +463,8 @@ class RealBackend:
     async def _listen(self, node: int) -> None:
         """Fetch the node's events at intervals until the run ends, except while a fault holds the node dead."""
         while not self._hearing.closed:
-            await asyncio.sleep(EVENTS_EVERY_S)
-            if not self._faults.states.dead(node):
+            await asyncio.sleep(EVENTS_POLL_INTERVAL_S)
+            if not self._faults.states.is_dead(node):
                 await self._hearing.fetch(node)
             if (twin := self._plan.cluster.nodes + node) in self._faults.states.twins:
                 await self._hearing.fetch(twin)
@@ -474,8 +473,8 @@ class RealBackend:
         self._spawn(self._hear(done))
 
     async def _hear(self, done: Callable[[], None]) -> None:
-        alive = [node for node in range(self._plan.cluster.nodes) if not self._faults.states.dead(node)]
-        await self._control.last_look()
+        alive = [node for node in range(self._plan.cluster.nodes) if not self._faults.states.is_dead(node)]
+        await self._control.observe_after_load()
         await asyncio.gather(*map(self._hear_work, alive))
         if "events" in self._subject.offers:
             await asyncio.gather(*map(self._hearing.fetch_all, alive))
@@ -487,8 +486,8 @@ class RealBackend:
 
     async def _hear_before_pause(self, node: int) -> dict[str, int] | None:
         """A node may be killed during its pause, and cannot answer then."""
-        counts = await self._work_of(node, LAST_WORDS_SECONDS) if "work" in self._subject.offers else {}
-        if "events" in self._subject.offers and not await self._hearing.fetch_all(node, LAST_WORDS_SECONDS):
+        counts = await self._work_of(node, FINAL_FETCH_TIMEOUT_S) if "work" in self._subject.offers else {}
+        if "events" in self._subject.offers and not await self._hearing.fetch_all(node, FINAL_FETCH_TIMEOUT_S):
             return None
         return counts
 
@@ -500,14 +499,14 @@ class RealBackend:
             self._hearing.killed(node)
             return
         await self._last_requests.finish(node)
-        await self._hear_work(node, LAST_WORDS_SECONDS, last=True)
-        if "events" in self._subject.offers and not await self._hearing.fetch_all(node, LAST_WORDS_SECONDS):
+        await self._hear_work(node, FINAL_FETCH_TIMEOUT_S, last=True)
+        if "events" in self._subject.offers and not await self._hearing.fetch_all(node, FINAL_FETCH_TIMEOUT_S):
             self._tell(node, "events-lost", {})
         if self._judges_ticks and node < self._plan.cluster.nodes:
             await self._looks.last_look(node)
         self._hearing.killed(node)
 
-    async def _hear_work(self, node: int, timeout_s: float = ASK_SECONDS, *, last: bool = False) -> None:
+    async def _hear_work(self, node: int, timeout_s: float = REQUEST_TIMEOUT_S, *, last: bool = False) -> None:
         """Record how much work a node has done since it started.  With `last`, the node is about to be killed.
 
         If the node does not answer, the event has no counts.
@@ -525,7 +524,7 @@ class RealBackend:
     def _breaks_contract(self, node: int, what: str) -> None:
         """Record a violation of the contract: each only once for a node, and at most BROKEN_RULES_MAX."""
         told = self._broken_rules.setdefault(node, set())
-        if what not in told and len(told) < BROKEN_RULES_MAX:
+        if what not in told and len(told) < VIOLATIONS_MAX:
             told.add(what)
             self._tell(node, "broke-contract", {"error": what})
 
@@ -535,7 +534,7 @@ class RealBackend:
         Raises RunBroken for a failure of the harness.
         """
         while True:
-            await asyncio.sleep(FAILPOINT_EVERY_S if self._triggers else WATCH_EVERY_S)
+            await asyncio.sleep(FAILPOINT_POLL_INTERVAL_S if self._triggers else CRASH_POLL_INTERVAL_S)
             self._look_for_crashes()
             if self._control.ends_run():
                 self._loop.stop()
@@ -553,14 +552,14 @@ class RealBackend:
         while True:
             for node, rss_bytes in (await asyncio.to_thread(self._machines.memory)).items():
                 self._tell(node, "memory", {"rss_bytes": rss_bytes})
-            await asyncio.sleep(MEMORY_EVERY_S)
+            await asyncio.sleep(MEMORY_POLL_INTERVAL_S)
 
     async def _see_standstills(self) -> None:
         """Record when this loop was late, so that no budget for latency blames the subject for it."""
         while True:
             due = time.monotonic_ns() + HEARTBEAT_NS
             await asyncio.sleep(HEARTBEAT_NS / 1e9)
-            if (late_ns := time.monotonic_ns() - due) > STANDSTILL_NS_MIN:
+            if (late_ns := time.monotonic_ns() - due) > STALL_NS_MIN:
                 self._tell(0, STOOD_STILL, {"for_ns": late_ns})
 
     async def _see_starvation(self) -> None:
@@ -569,26 +568,26 @@ class RealBackend:
         Raises RunBroken if the harness itself stood still for too long.
         """
         looked = time.monotonic_ns()
-        own_load = OwnLoad(looked, self._machines.containers(), self._machines.unseen_processor_ns)
+        own_load = OwnLoad(looked, self._machines.containers(), self._machines.unseen_cpu_ns)
         processors = own_load.processors
-        remote = self._machines.remote_processors()
-        starvation = Starvation(looked, remote or (lambda: processor_ticks(processors=processors)))
+        remote = self._machines.remote_cpu_reader()
+        starvation = Starvation(looked, remote or (lambda: read_cpu_times(processors=processors)))
         while True:
-            await asyncio.sleep(EVERY_S)
+            await asyncio.sleep(CPU_POLL_INTERVAL_S)
             before, looked = looked, time.monotonic_ns()
             if looked - before > STALL_NS_MAX:
                 raise RunBroken(f"the harness itself stood still for {(looked - before) / 1e9:.1f} s")
             own_load.follow(self._machines.containers())
-            span, own = starvation.look(looked), own_load.fills(looked)
+            span, own = starvation.poll(looked), own_load.fills_machine(looked)
             if span is not None and self._observer is not None:
                 held_up = own_load.held_up or remote is not None  # a process that we cannot see may have waited
-                data = {"for_ns": span.lasted, "own": own, "held_up": held_up}
+                data = {"for_ns": span.duration_ns, "own": own, "held_up": held_up}
                 for node in range(self._plan.cluster.nodes):
                     self._observer(node, "starved", span.end, time.time_ns(), data)
 
     def _take_events(self) -> None:
         for node, name, at, data in (*self._control.take_events(), *self._machines.take_events()):
-            self._record(node, ToldEvent(name, at, time.time_ns() - time.monotonic_ns() + at, data))
+            self._record(node, ReportedEvent(name, at, time.time_ns() - time.monotonic_ns() + at, data))
 
     def _look_for_crashes(self) -> None:
         self._take_events()
@@ -620,7 +619,7 @@ class RealBackend:
         for _, call in here:
             call()
         await self._faults.settled()
-        if not self._faults.states.held(node):
+        if not self._faults.states.is_held(node):
             await self._machines.resume(node)
 
     async def _look(self) -> None:
@@ -628,7 +627,7 @@ class RealBackend:
         nodes = range(self._plan.cluster.nodes)
         if self._has_ticks:
             await self._looks.look(
-                node for node in nodes if not self._faults.states.held(node) and node not in self._crashed
+                node for node in nodes if not self._faults.states.is_held(node) and node not in self._crashed
             )
 
     def _turn(self, planned: PlannedFault, *, in_force: bool) -> None:

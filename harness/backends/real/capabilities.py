@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from faults.kinds.kind import BaseFault
 from faults.kinds.upgrade import Upgrade
 from harness.backends.real.handlers import HANDLERS
-from harness.backends.real.links import CAPABILITIES as LINK_CAPABILITIES
-from harness.backends.real.links import is_shaped
+from harness.backends.real.relay_toxics import CAPABILITIES as LINK_CAPABILITIES
+from harness.backends.real.relay_toxics import is_shaped
 from harness.backends.support import DAMAGE, Support, possible, support_of
 from harness.node import FRAME_BYTES_MAX
 from harness.plan.network import ordinary_link
@@ -19,15 +19,15 @@ NODES_MAX = 16
 """Real nodes share the cores of one machine, so there cannot be many."""
 OFFERS_OF_ALL_VERSIONS = ("events", "visibility", "stable")
 """If the subject offers these, checkers expect them of every node."""
-OF_SOME_HOSTS = (
+OPTIONAL_CAPABILITIES = (
     "filter", "disconnect", "late", "kill-lose-unsynced", "kill-torn", "disk-sync", "slow-disk", *DAMAGE,
     "pause-thread",
 )  # fmt: skip
 """These need more than all real nodes have."""
 
 
-def handled(handlers: Iterable[type[BaseFault]]) -> set[str]:
-    return {name for fault in handlers for name in fault.capabilities()}.difference(OF_SOME_HOSTS)
+def handled_capabilities(handlers: Iterable[type[BaseFault]]) -> set[str]:
+    return {name for fault in handlers for name in fault.capabilities()}.difference(OPTIONAL_CAPABILITIES)
 
 
 def real_support(backend: str, plan: Plan, subject: Subject, more: Iterable[str], against: Support) -> Support:
@@ -36,19 +36,19 @@ def real_support(backend: str, plan: Plan, subject: Subject, more: Iterable[str]
     def needs(offer: str) -> str | None:
         return None if offer in subject.offers else f"{subject.name} does not offer {offer}, which {{faults}} need"
 
-    transport, has = plan.cluster.transport, handled(HANDLERS).union(more)
+    transport, has = plan.cluster.transport, handled_capabilities(HANDLERS).union(more)
     reasons = {"skew": needs("clock"), "byzantine": needs("byzantine")}
     if "trigger" in has:
         reasons["trigger"] = needs("failpoints")
     if plan.cluster.wiring != "relayed":
-        reasons |= dict.fromkeys(("stranger", "twins", "wrong-key"), only_with(backend, "relayed"))
+        reasons |= dict.fromkeys(("stranger", "twins", "wrong-key"), wrong_wiring_reason(backend, "relayed"))
     if transport == "tcp":
         only_udp = set(LINK_CAPABILITIES["quic"]).difference(LINK_CAPABILITIES["tcp"])
         reasons |= dict.fromkeys(only_udp, f"the {backend} backend has no {{faults}} over tcp")
     return support_of(backend, subject, has, {**reasons, **against})
 
 
-def only_with(backend: str, wiring: str) -> str:
+def wrong_wiring_reason(backend: str, wiring: str) -> str:
     return f'the {backend} backend has {{faults}} only with wiring = "{wiring}"'
 
 
@@ -56,7 +56,7 @@ def capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
     return possible(real_support("local", plan, subject, ("trigger",), {}))
 
 
-def versions(plan: Plan, subject: Subject) -> list[Subject]:
+def subject_versions(plan: Plan, subject: Subject) -> list[Subject]:
     """Return the subject, and its previous version if the plan runs that."""
     both = subject.previous and (plan.cluster.start_as == "previous" or nodes_under(Upgrade, plan.faults))
     return [subject, previous_of(subject)] if both else [subject]
@@ -71,7 +71,7 @@ def real_node_obstacles(plan: Plan, subject: Subject) -> list[str]:
     """Return what keeps the plan from running on real nodes of this subject."""
     cluster = plan.cluster
     missing = subject_obstacles(plan, subject)
-    for version in versions(plan, subject):
+    for version in subject_versions(plan, subject):
         if cluster.transport not in version.transports:
             missing.append(f"{version.name} has no {cluster.transport} links")
         if link_limit(fault for fault in plan.faults if fault.required) and not version.kind.hosted:

@@ -14,7 +14,7 @@ from faults.kinds.leave import Leave
 from faults.kinds.upgrade import Upgrade
 from harness.backends.backend import Op
 from harness.backends.real.answers import NoAnswer
-from harness.backends.real.handler import Handler, seen_on
+from harness.backends.real.handler import Handler, node_proof
 from harness.plan.workloads import WORKLOADS
 from harness.subjects.subject import previous_of
 from harness.support.errors import HostError
@@ -23,18 +23,18 @@ FOREIGN_VALUE = 987_654_321_000
 FOREIGN_OBJECTS_MAX = 16
 
 
-class Holds(Handler):
+class NodeDownHandler(Handler):
     """The base of handlers that hold nodes dead."""
 
-    async def take_back(self, name: str, fault: NodesFault) -> None:
-        await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
+    async def clean_up(self, name: str, fault: NodesFault) -> None:
+        await self.states.undo_each(fault.nodes, partial(self.states.release, name))
 
     async def _terminate(self, node: int) -> None:
         if (problem := await self.machines.terminate(node)) is not None:
-            self.run.tell(node, "bad-exit", {"error": problem})
+            self.run.record_event(node, "bad-exit", {"error": problem})
 
 
-class OnJoins(Holds):
+class OnJoins(NodeDownHandler):
     """Starts nodes that the start of the run has left out."""
 
     async def inject(self, name: str, fault: Join) -> Proof:
@@ -43,21 +43,21 @@ class OnJoins(Holds):
         return {"absent": len(fault.nodes)}
 
     async def lift(self, name: str, fault: Join) -> Proof:
-        await self.take_back(name, fault)
-        return seen_on(fault.nodes, sum(map(self.states.was_dead, fault.nodes)))
+        await self.clean_up(name, fault)
+        return node_proof(fault.nodes, sum(map(self.states.death_was_observed, fault.nodes)))
 
 
-class OnLeaves(Holds):
+class OnLeaves(NodeDownHandler):
     """Ends nodes for good.  Each node must stop answering."""
 
     async def inject(self, name: str, fault: Leave) -> Proof:
         async def leave(node: int) -> None:
-            if fault.notice and not self.states.stopped(node):
+            if fault.notice and not self.states.is_stopped(node):
                 await self._give_notice(node)
             await self.states.kill(name, node, wipe=False, gently=self._terminate if fault.notice else None)
             self.states.gone.add(node)
 
-        await self.states.each(fault.nodes, leave)
+        await self.states.for_each(fault.nodes, leave)
         return {"left": len(fault.nodes)}
 
     async def _give_notice(self, node: int) -> None:
@@ -68,19 +68,19 @@ class OnLeaves(Holds):
                 await asyncio.sleep(self.run.plan.cluster.gossip_interval_ns / 1e9)
 
     async def lift(self, name: str, fault: Leave) -> Proof:
-        return seen_on(fault.nodes, sum(map(self.states.was_dead, fault.nodes)))
+        return node_proof(fault.nodes, sum(map(self.states.death_was_observed, fault.nodes)))
 
 
-class OnRestarts(Holds):
+class OnRestarts(NodeDownHandler):
     """Ends nodes by SIGTERM.  Each node must come back as a new process."""
 
     async def inject(self, name: str, fault: NodesFault) -> Proof:
-        await self.states.each(fault.nodes, partial(self.states.kill, name, wipe=False, gently=self._terminate))
+        await self.states.for_each(fault.nodes, partial(self.states.kill, name, wipe=False, gently=self._terminate))
         return {"stopped": len(fault.nodes)}
 
     async def lift(self, name: str, fault: Any) -> Proof:
-        await self.take_back(name, fault)
-        return seen_on(fault.nodes, sum(map(self.states.was_dead, fault.nodes)))
+        await self.clean_up(name, fault)
+        return node_proof(fault.nodes, sum(map(self.states.death_was_observed, fault.nodes)))
 
 
 class OnUpgrades(OnRestarts):
@@ -91,17 +91,17 @@ class OnUpgrades(OnRestarts):
         replaced = set()
 
         async def install(node: int) -> None:
-            if self.states.dead(node) and self.machines.subjects[node] != subject.on_node(node):
+            if self.states.is_dead(node) and self.machines.subjects[node] != subject.on_node(node):
                 await self.hosts.install(node, subject.on_node(node))
                 replaced.add(node)
 
-        await self.states.each(fault.nodes, install)
-        await self.take_back(name, fault)
-        restarted = set(filter(self.states.was_dead, fault.nodes))
-        return {**seen_on(fault.nodes, len(restarted)), "bites": len(restarted & replaced), "to": fault.to}
+        await self.states.for_each(fault.nodes, install)
+        await self.clean_up(name, fault)
+        restarted = set(filter(self.states.death_was_observed, fault.nodes))
+        return {**node_proof(fault.nodes, len(restarted)), "bites": len(restarted & replaced), "to": fault.to}
 
 
-class OnStrangers(Holds):
+class OnStrangers(NodeDownHandler):
     """Kills nodes, and runs strangers at their addresses.  The relay must forward bytes of the strangers."""
 
     async def inject(self, name: str, fault: NodesFault) -> Proof:
@@ -113,7 +113,7 @@ class OnStrangers(Holds):
             answers = await asyncio.gather(*(self.control.invoke(stranger, op) for op in self._foreign_writes(node)))
             writes.extend(answer.outcome == "ok" for answer in answers)
 
-        await self.states.each(fault.nodes, start)
+        await self.states.for_each(fault.nodes, start)
         return {"strangers": len(fault.nodes), "writes": sum(writes)}
 
     async def _take_address(self, name: str, node: int) -> None:
@@ -141,9 +141,9 @@ class OnStrangers(Holds):
                 sent.append((await self.hosts.stop_stranger(node)).sent)
                 del self.states.strangers[node]
 
-        await self.states.each(fault.nodes, stop)
-        await super().take_back(name, fault)
+        await self.states.for_each(fault.nodes, stop)
+        await super().clean_up(name, fault)
         return {"bites": sum(map(bool, sent)), "bytes": sum(sent)}
 
-    async def take_back(self, name: str, fault: NodesFault) -> None:
+    async def clean_up(self, name: str, fault: NodesFault) -> None:
         await self.lift(name, fault)

@@ -15,7 +15,7 @@ from harness.backends.real.hosts import ClockLead
 
 READINGS = 3
 """The quickest answer counts, because the node has read its clock at some time during the request."""
-ERROR_NS = 50_000_000
+TOLERANCE_NS = 50_000_000
 """The lead of another machine's clock is known only so well."""
 
 
@@ -37,7 +37,7 @@ async def monotonic_lead(
         answered = time.monotonic_ns()
         if type(reading) is not int:
             break
-        if asked - ERROR_NS <= reading - machine.monotonic <= answered + ERROR_NS:
+        if asked - TOLERANCE_NS <= reading - machine.monotonic <= answered + TOLERANCE_NS:
             return machine.monotonic
         if quickest is None or answered - asked < quickest[0]:
             quickest = (answered - asked, reading - (asked + answered) // 2)
@@ -45,7 +45,7 @@ async def monotonic_lead(
         return quickest[1]
     monotonic, wall = event
     now = time.monotonic_ns()
-    if begun_ns <= monotonic - machine.monotonic <= now + ERROR_NS:
+    if begun_ns <= monotonic - machine.monotonic <= now + TOLERANCE_NS:
         return machine.monotonic
     age_ns = time.time_ns() - (wall - machine.wall)
     return monotonic - (now - age_ns)

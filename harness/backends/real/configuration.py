@@ -28,7 +28,7 @@ DATA = "data"
 TELEMETRY_INTERVAL_MS = 1000
 
 
-class NodeFiles(msgspec.Struct, frozen=True):
+class NodeCredentials(msgspec.Struct, frozen=True):
     """A node's id (`agent`, its public key), the seed of its secret key, both in hex, and its control API's token."""
 
     agent: str
@@ -36,17 +36,17 @@ class NodeFiles(msgspec.Struct, frozen=True):
     token: str
 
 
-def make_node_files() -> NodeFiles:
+def make_credentials() -> NodeCredentials:
     """Make a new key and a new token for one node of one run."""
     key = SigningKey.generate()
-    return NodeFiles(agent=bytes(key.verify_key).hex(), seed=bytes(key).hex(), token=secrets.token_urlsafe(32))
+    return NodeCredentials(agent=bytes(key.verify_key).hex(), seed=bytes(key).hex(), token=secrets.token_urlsafe(32))
 
 
 def write_configuration(
     directory: Path,
     cluster: PlannedCluster,
     number: int,
-    nodes: Sequence[NodeFiles],
+    nodes: Sequence[NodeCredentials],
     *,
     network: str,
     listen: str,

@@ -15,13 +15,13 @@ from faults.kinds.slow_disk import SlowDisk
 from harness.backends.backend import Answer, Op
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.disk_copy import DiskCopy
-from harness.backends.real.handler import Handler, Means, seen_on
+from harness.backends.real.handler import Handler, HandlerContext, node_proof
 from harness.plan.workloads import WORKLOADS
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError
 
-LOOK_EVERY_S = 0.2
-ENDING_SECONDS = 10.0
+POLL_INTERVAL_S = 0.2
+EXIT_TIMEOUT_S = 10.0
 """A node may take this long to end after a failed write."""
 
 
@@ -38,15 +38,15 @@ def is_served(op: Op, answer: Answer) -> bool:
 class OnRestores(Handler):
     """Copies disks, and restarts the nodes from the copies.  A disk must have changed in between."""
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._copies: dict[tuple[str, int], DiskCopy] = {}
 
     async def inject(self, name: str, fault: Restore) -> Proof:
         async def copy(node: int) -> None:
             self._copies[name, node] = await self.machines.copy_disk(node)
 
-        await self.states.each(fault.nodes, copy)
+        await self.states.for_each(fault.nodes, copy)
         return {"bytes": sum(size for node in fault.nodes for size, _ in self._copies[name, node].files.values())}
 
     async def lift(self, name: str, fault: Restore) -> Proof:
@@ -54,17 +54,17 @@ class OnRestores(Handler):
 
         async def restore(node: int) -> None:
             await self.states.kill(name, node, wipe=False)
-            if self.states.dead(node):  # otherwise the node has crashed, and its disk is evidence
+            if self.states.is_dead(node):  # otherwise the node has crashed, and its disk is evidence
                 with closing(await self.machines.copy_disk(node)) as latest:
                     changed.append(latest.files != self._copies[name, node].files)
                 await self.machines.restore_disk(node, self._copies[name, node])
-            await self.states.let_go(name, node)
+            await self.states.release(name, node)
 
         await self.states.undo_each(fault.nodes, restore)
-        await self.take_back(name, fault)
-        return {**seen_on(fault.nodes, sum(map(self.states.was_dead, fault.nodes))), "bites": sum(changed)}
+        await self.clean_up(name, fault)
+        return {**node_proof(fault.nodes, sum(map(self.states.death_was_observed, fault.nodes))), "bites": sum(changed)}
 
-    async def take_back(self, name: str, fault: Restore) -> None:
+    async def clean_up(self, name: str, fault: Restore) -> None:
         for node in fault.nodes:
             if (name, node) in self._copies:
                 self._copies.pop((name, node)).close()
@@ -85,8 +85,8 @@ class OnDisks(Handler):
     A server has no contract, so only the writes that it has not served count, and the errors in its output.
     """
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._ended: Counter[str] = Counter()
         self._reported_before: dict[str, int] = {}
         self._writes_before: dict[str, int] = {}
@@ -98,7 +98,7 @@ class OnDisks(Handler):
         async def fail(node: int) -> None:
             if await asyncio.to_thread(self.machines.ended, node) is None:
                 self.states.failing_disks.setdefault(node, set()).add(name)
-                if self.states.dead(node):
+                if self.states.is_dead(node):
                     return
                 if fault.error == "full" and await self.machines.fill_disk(node, full=True):
                     only_full[node] = self.run.outcomes[node, True]
@@ -127,7 +127,11 @@ class OnDisks(Handler):
         self._only_full[name].pop(node, None)
 
     async def _look(self, name: str, node: int) -> None:
-        if not await self._has_ended(name, node) and not self.states.dead(node) and self._served_while_full(name, node):
+        if (
+            not await self._has_ended(name, node)
+            and not self.states.is_dead(node)
+            and self._served_while_full(name, node)
+        ):
             await self.machines.fail_writes(node, failing=True)
             if name in self._only_full:  # the fault may have been lifted meanwhile
                 self._discount(name, node)
@@ -137,14 +141,14 @@ class OnDisks(Handler):
         for node in fault.nodes:
             if not self.run.subject.kind.contract:
                 count += await self.machines.disk_errors_logged(node)
-            elif not self.states.stopped(node):
+            elif not self.states.is_stopped(node):
                 with suppress(NoAnswer, KeyError, TypeError, ValueError):
                     count += int((await self.control.status(node))["failed_writes"])
         return count
 
     async def _watch(self, name: str, fault: Disk) -> None:
         while True:
-            await asyncio.sleep(LOOK_EVERY_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
             await asyncio.shield(self.states.undo_each(fault.nodes, partial(self._look, name)))
 
     async def _has_ended(self, name: str, node: int) -> bool:
@@ -162,34 +166,34 @@ class OnDisks(Handler):
         del self._only_full[name]
         writes = max(0, self._writes(fault) - self._writes_before.pop(name))
         reported = max(0, await self._reported(fault) - self._reported_before.pop(name))
-        await self.take_back(name, fault, restart=self.run.plan.machines.restart_after_disk_errors)
+        await self.clean_up(name, fault, restart=self.run.plan.machines.restart_after_disk_errors)
         ended = self._ended.pop(name, 0)
         return {"bites": max(writes, reported) + ended, "reported": reported, "writes": writes, "ended": ended}
 
-    async def take_back(self, name: str, fault: Disk, *, restart: bool = False) -> None:
+    async def clean_up(self, name: str, fault: Disk, *, restart: bool = False) -> None:
         async def repair(node: int) -> None:
             faults = self.states.failing_disks.get(node, set())
             try:
-                if faults == {name} and not self.states.dead(node):
+                if faults == {name} and not self.states.is_dead(node):
                     await self.machines.fill_disk(node, full=False)
                     await self.machines.fail_writes(node, failing=False)
             except HostError:
                 await self._settle(name, node)
-                if not self.states.dead(node):
+                if not self.states.is_dead(node):
                     raise
             await self._settle(name, node)
             if restart and faults == {name}:
                 await self.states.kill(name, node, wipe=False)
             faults.discard(name)
-            await self.states.let_go(name, node)
+            await self.states.release(name, node)
 
         await self.states.undo_each(fault.nodes, repair)
 
     async def _settle(self, name: str, node: int) -> None:
         """Wait until the node serves or has ended, because a write may have failed a moment ago."""
-        until = time.monotonic() + ENDING_SECONDS
-        while not await self._has_ended(name, node) and not self.states.stopped(node) and time.monotonic() < until:
-            await asyncio.sleep(LOOK_EVERY_S)
+        until = time.monotonic() + EXIT_TIMEOUT_S
+        while not await self._has_ended(name, node) and not self.states.is_stopped(node) and time.monotonic() < until:
+            await asyncio.sleep(POLL_INTERVAL_S)
             with suppress(NoAnswer, KeyError, TypeError):
                 if (await self.control.status(node))["state"] == "serving":
                     return
@@ -198,14 +202,14 @@ class OnDisks(Handler):
 class OnSlowDisks(Handler):
     """Delays syncs, and counts them.  A node that restarts or continues gets the delay again within LOOK_EVERY_S."""
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._in_force: dict[str, SlowDisk] = {}
         self._before: dict[str, list[int]] = {}
 
     async def _delay(self, node: int) -> None:
         delays = [fault.delay_ms for fault in self._in_force.values() if node in fault.nodes]
-        await self.machines.delay_syncs(node, 0 if self.states.stopped(node) else max(delays, default=0))
+        await self.machines.delay_syncs(node, 0 if self.states.is_stopped(node) else max(delays, default=0))
 
     async def _count(self, fault: SlowDisk) -> list[int]:
         """Return the delayed syncs of each node, and give it the delay of the faults that are in force now."""
@@ -225,16 +229,16 @@ class OnSlowDisks(Handler):
 
     async def _watch(self, fault: SlowDisk) -> None:
         while True:
-            await asyncio.sleep(LOOK_EVERY_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
             with suppress(HostError):  # a process may end while strace attaches; the next look tries again
-                await asyncio.shield(self.states.each(fault.nodes, self._delay))
+                await asyncio.shield(self.states.for_each(fault.nodes, self._delay))
 
     async def lift(self, name: str, fault: SlowDisk) -> Proof:
         await self._cancel(name)
         del self._in_force[name]
         syncs = [now - before for now, before in zip(await self._count(fault), self._before.pop(name), strict=True)]
-        return {**seen_on(fault.nodes, sum(map(bool, syncs))), "bites": sum(syncs), "syncs": sum(syncs)}
+        return {**node_proof(fault.nodes, sum(map(bool, syncs))), "bites": sum(syncs), "syncs": sum(syncs)}
 
-    async def take_back(self, name: str, fault: SlowDisk) -> None:
+    async def clean_up(self, name: str, fault: SlowDisk) -> None:
         del self._in_force[name]
         await self._count(fault)

@@ -9,12 +9,12 @@ import msgspec
 from msgspec.structs import replace
 
 from harness.backends.real.answers import ContractBroken, Count, NoAnswer
-from harness.backends.real.hosts import ASK_SECONDS
+from harness.backends.real.hosts import REQUEST_TIMEOUT_S
 from harness.plan.workloads.workload import Integer
 
-FETCHES_MAX, FEW = 50, 100
+FETCHES_MAX, SMALL_BATCH = 50, 100
 """A node's last events are fetched at most FETCHES_MAX times.  If fewer than FEW are new, no more are waiting."""
-OURS_TO_TELL = (
+RESERVED_EVENT_NAMES = (
     *("started", "starved", "clock", "broke-contract", "bad-exit", "events-lost", "harness-failed", "disk-unused"),
     *("telemetry", "ticks", "floors", "work", "memory", "heap", "traffic", "switch-lost", "repeated", "files-lost"),
     *("exited", "stays-down", "start-failed", "disk-idle", "stopped", "files-emptied", "disk-undone"),
@@ -27,7 +27,7 @@ OURS_TO_TELL = (
 EVENTS_RULE = '"events" is a list of {"name", "monotonic", "wall", "data"}, "next" the last one\'s number'
 
 
-class ToldEvent(msgspec.Struct, frozen=True):
+class ReportedEvent(msgspec.Struct, frozen=True):
     """One event in the answer to GET /events."""
 
     name: str
@@ -36,10 +36,10 @@ class ToldEvent(msgspec.Struct, frozen=True):
     data: dict[str, Any]
 
 
-class ToldEvents(msgspec.Struct, frozen=True):
+class EventsResponse(msgspec.Struct, frozen=True):
     """The answer to GET /events, as docs/reference/node-contract.md describes it."""
 
-    events: list[ToldEvent]
+    events: list[ReportedEvent]
     next: Count
     lost: Count = 0
 
@@ -56,10 +56,10 @@ class EventPoller:
         self,
         *,
         get: Callable[..., Awaitable[Any]],
-        record: Callable[[int, ToldEvent], None],
+        record: Callable[[int, ReportedEvent], None],
         tell: Callable[[int, str, dict[str, Any]], None],
         breaks_contract: Callable[[int, str], None],
-        clock_lead: Callable[[int, ToldEvent], Awaitable[int]],
+        clock_lead: Callable[[int, ReportedEvent], Awaitable[int]],
     ) -> None:
         self._get = get
         self._record = record
@@ -81,7 +81,7 @@ class EventPoller:
         self._heard[node] = 0
         self._starts[node] = self._starts.get(node, 0) + 1
 
-    async def fetch_all(self, node: int, timeout_s: float = ASK_SECONDS) -> bool:
+    async def fetch_all(self, node: int, timeout_s: float = REQUEST_TIMEOUT_S) -> bool:
         """Fetch events until none are waiting.  Return whether this succeeded.
 
         A node returns a limited number of events at a time, and has new ones meanwhile.
@@ -90,11 +90,11 @@ class EventPoller:
             before = self._heard.get(node, 0)
             if not await self.fetch(node, timeout_s):
                 return False
-            if self._heard.get(node, 0) - before < FEW:
+            if self._heard.get(node, 0) - before < SMALL_BATCH:
                 return True
         return False
 
-    async def fetch(self, node: int, timeout_s: float = ASK_SECONDS) -> bool:
+    async def fetch(self, node: int, timeout_s: float = REQUEST_TIMEOUT_S) -> bool:
         """Fetch and record the node's new events.  Return whether the node answered, even if against the contract.
 
         Another fetch may run at the same time.  Events that it has already recorded are left out.
@@ -119,14 +119,14 @@ class EventPoller:
         if events.lost and not known:
             self._tell(node, "events-lost", {"count": events.lost})
         for event in events.events[max(0, known - events.lost) :]:
-            if event.name not in OURS_TO_TELL:
+            if event.name not in RESERVED_EVENT_NAMES:
                 self._record(node, replace(event, monotonic=event.monotonic - self._leads[node, start]))
         return True
 
-    async def _ask(self, node: int, after: int, timeout_s: float) -> ToldEvents:
+    async def _ask(self, node: int, after: int, timeout_s: float) -> EventsResponse:
         """Return the node's events after number `after`.  Raises NoAnswer, or its subclass ContractBroken."""
         told = await self._get(node, "/events", timeout_s, after=str(after))
         try:
-            return msgspec.convert(told, ToldEvents)
+            return msgspec.convert(told, EventsResponse)
         except msgspec.ValidationError as error:
             raise ContractBroken(f"GET /events: {error}, and the contract says: {EVENTS_RULE}") from None

@@ -16,14 +16,14 @@ from faults.planned import PlannedFault
 from faults.toxiproxy import ToxiproxyError
 from harness.backends.backend import FaultDone
 from harness.backends.real.answers import NoAnswer
-from harness.backends.real.handler import Handler, Means, Run
+from harness.backends.real.handler import Handler, HandlerContext, RunState
 from harness.backends.real.handlers import HANDLERS, Handlers
 from harness.backends.real.hosts import Hosts
 from harness.backends.real.interference import Interference
 from harness.backends.real.node_states import BeforePause, NodeStates
 from harness.support.errors import HostError
 
-PROBLEMS = (HostError, NoAnswer, ToxiproxyError, OSError)
+HANDLER_ERRORS = (HostError, NoAnswer, ToxiproxyError, OSError)
 
 
 class RealFaults:
@@ -43,7 +43,7 @@ class RealFaults:
         broke: Callable[[str], None],
         before_pause: BeforePause | None = None,
         after_restart: Callable[[int, int], None] | None = None,
-        run: Run | None = None,
+        run: RunState | None = None,
         handlers: Handlers = HANDLERS,
     ) -> None:
         plan = run.plan if run else None
@@ -55,8 +55,8 @@ class RealFaults:
             after_restart=after_restart,
             plan=plan,
         )
-        means = Means(hosts, self.states, transport, Interference(self.states.stopped), run)
-        self._handlers = {kind: handler(means) for kind, handler in handlers.items()}
+        context = HandlerContext(hosts, self.states, transport, Interference(self.states.is_stopped), run)
+        self._handlers = {kind: handler(context) for kind, handler in handlers.items()}
         self._broke = broke
         self._chains: dict[str, asyncio.Task[None]] = {}
         self._link_starts: set[asyncio.Task[None]] = set()
@@ -110,7 +110,7 @@ class RealFaults:
     async def _injecting(self, planned: PlannedFault, done: FaultDone) -> None:
         try:
             evidence = await self._handler(planned).inject(planned.id, planned.fault)
-        except PROBLEMS as error:
+        except HANDLER_ERRORS as error:
             self._failed[planned.id] = str(error)
             await self._undo(planned)
             done({}, str(error))
@@ -120,8 +120,8 @@ class RealFaults:
     async def _undo(self, planned: PlannedFault) -> None:
         """Undo a fault whose start has failed."""
         try:
-            await self._handler(planned).take_back(planned.id, planned.fault)
-        except PROBLEMS as error:
+            await self._handler(planned).clean_up(planned.id, planned.fault)
+        except HANDLER_ERRORS as error:
             cause = self._failed[planned.id]
             self._broke(f"{planned.id} was put in force in part ({cause}), and could not be undone: {error}")
 
@@ -133,9 +133,9 @@ class RealFaults:
             await asyncio.wait(self._link_starts)
         try:
             evidence = await self._handler(planned).lift(planned.id, planned.fault)
-        except PROBLEMS as error:
+        except HANDLER_ERRORS as error:
             done({}, f"could not be lifted: {error}")
             self._broke(f"{planned.id} could not be lifted: {error}")
             return
-        lost = self.states.lost(planned.id)
+        lost = self.states.lost_skew(planned.id)
         done(evidence if lost is None else {**evidence, "fault_lost": lost}, None)

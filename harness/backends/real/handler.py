@@ -16,7 +16,7 @@ from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 
 
-class Run(NamedTuple):
+class RunState(NamedTuple):
     """What handlers know of the run.
 
     `tell` records an event of a node.  `samples` has one operation for each object, and for each action of a user's
@@ -26,18 +26,18 @@ class Run(NamedTuple):
 
     plan: Plan
     subject: Subject
-    tell: Callable[[int, str, dict[str, Any]], None]
+    record_event: Callable[[int, str, dict[str, Any]], None]
     samples: dict[tuple[str, str], Op]
     writes: Counter[int]
     outcomes: Counter[tuple[int, bool]]
 
 
-class Means(NamedTuple):
+class HandlerContext(NamedTuple):
     hosts: Hosts
     states: NodeStates
     transport: str
     interference: Interference
-    run: Run | None = None
+    run: RunState | None = None
 
 
 class Handler:
@@ -46,16 +46,16 @@ class Handler:
     Each method may raise HostError, NoAnswer and ToxiproxyError.
     """
 
-    def __init__(self, means: Means) -> None:
-        self.means = means
-        self.hosts, self.states = means.hosts, means.states
+    def __init__(self, context: HandlerContext) -> None:
+        self.context = context
+        self.hosts, self.states = context.hosts, context.states
         self.machines, self.network, self.control = self.hosts.machines, self.hosts.network, self.hosts.control
         self._tasks: dict[str, asyncio.Task[None]] = {}  # fault -> the task that runs while the fault is in force
 
     @property
-    def run(self) -> Run:
-        assert self.means.run is not None
-        return self.means.run
+    def run(self) -> RunState:
+        assert self.context.run is not None
+        return self.context.run
 
     async def prepare(self, faults: list[Any]) -> None:
         """Learn what the proof of these planned faults needs.  This runs beside the load, from its start."""
@@ -68,7 +68,7 @@ class Handler:
         """Observe the fault's effect, end the fault, and confirm its end.  Return the evidence."""
         raise NotImplementedError
 
-    async def take_back(self, name: str, fault: Any) -> None:
+    async def clean_up(self, name: str, fault: Any) -> None:
         """End a fault whose start has failed, so that perhaps only a part of it is in force."""
         raise NotImplementedError
 
@@ -88,6 +88,6 @@ class Handler:
                 task.result()
 
 
-def seen_on(nodes: tuple[int, ...], bit: int) -> Proof:
+def node_proof(nodes: tuple[int, ...], bit: int) -> Proof:
     """Return the proof of a fault that had an effect on `bit` of its nodes."""
     return {"bites": bit, "bit": bit, "of": len(nodes), "nodes": ",".join(map(str, nodes))}

@@ -43,15 +43,15 @@ from faults.kinds.wrong_key import WrongKey
 from harness.backends.damage import proof_of
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.churn import OnJoins, OnLeaves, OnRestarts, OnStrangers, OnUpgrades
-from harness.backends.real.contract import ContractControl
+from harness.backends.real.contract_control import ContractControl
 from harness.backends.real.disk_faults import OnDisks, OnRestores, OnSlowDisks
-from harness.backends.real.emptied_files import emptied, sizes_in, undone_between
-from harness.backends.real.frame_limit import OnSmallFrames
-from harness.backends.real.handler import Handler, Means, seen_on
+from harness.backends.real.handler import Handler, HandlerContext, node_proof
 from harness.backends.real.lags import OnLags
-from harness.backends.real.proof import CountedProof, LinkProof, ObservedProof, UncountedProof
+from harness.backends.real.link_proof import CountedProof, LinkProof, ObservedProof, UncountedProof
+from harness.backends.real.power_loss import emptied_paths, file_sizes, undone_between
+from harness.backends.real.relay_network import RelayNetwork
+from harness.backends.real.small_frames import OnSmallFrames
 from harness.backends.real.twins import OnTwins
-from harness.backends.real.wiring import Relay
 from harness.backends.real.wrong_keys import OnWrongKeys
 from harness.backends.undone import UNDONE
 from harness.support.errors import HostError
@@ -60,30 +60,30 @@ from harness.support.errors import HostError
 class OnLinks(Handler):
     """Cuts or disturbs links by toxics on the relay."""
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._proofs: dict[str, LinkProof] = {}
 
     async def prepare(self, faults: list[Cut | Link]) -> None:
         slowed = {link for fault in faults if isinstance(fault, Link) for link in fault.links}
-        if slowed and self.means.transport != "quic" and self._has_peer_lists():
+        if slowed and self.context.transport != "quic" and self._has_peer_lists():
             await self._observed(Link(links=tuple(sorted(slowed)))).learn_round_trips()
 
     def _has_peer_lists(self) -> bool:
-        return self.means.run is None or "peers" in self.run.subject.offers
+        return self.context.run is None or "peers" in self.run.subject.offers
 
     def _observed(self, fault: Cut | Link) -> ObservedProof:
-        return ObservedProof(fault, self.control.agents(), self.control.status, self.means.interference)
+        return ObservedProof(fault, self.control.agents(), self.control.status, self.context.interference)
 
     async def inject(self, name: str, fault: Cut | Link) -> Proof:
-        if self.means.transport == "quic":
-            proof: LinkProof = CountedProof(cast(Relay, self.network).server, name, fault)
+        if self.context.transport == "quic":
+            proof: LinkProof = CountedProof(cast(RelayNetwork, self.network).server, name, fault)
         elif self._has_peer_lists():
             proof = self._observed(fault)
         else:
             proof = UncountedProof()
         await proof.begin()
-        self.means.interference.in_force[name] = fault
+        self.context.interference.in_force[name] = fault
         confirmed = await asyncio.to_thread(self.network.apply, name, fault)
         self._proofs[name] = proof
         self._tasks[name] = asyncio.ensure_future(proof.watch())
@@ -92,22 +92,22 @@ class OnLinks(Handler):
     async def lift(self, name: str, fault: Cut | Link) -> Proof:
         await self._cancel(name)
         evidence = await self._proofs.pop(name).evidence()
-        await self.take_back(name, fault)
+        await self.clean_up(name, fault)
         return evidence
 
-    async def take_back(self, name: str, fault: Cut | Link) -> None:
+    async def clean_up(self, name: str, fault: Cut | Link) -> None:
         await asyncio.to_thread(self.network.lift, name, fault)
-        self.means.interference.in_force.pop(name, None)
+        self.context.interference.in_force.pop(name, None)
 
 
-class OnCuts(OnLinks):
+class OnPartitions(OnLinks):
     """Cuts links by toxics on the relay, or by rules in the nodes' packet filters."""
 
     async def inject(self, name: str, fault: Cut | Link) -> Proof:
         if not _is_by_filter(fault):
             return await super().inject(name, fault)
-        peers = _peers(fault.links)
-        await self.states.each(tuple(peers), lambda node: self.network.drop(node, peers[node], name))
+        peers = _blocked_peers(fault.links)
+        await self.states.for_each(tuple(peers), lambda node: self.network.drop(node, peers[node], name))
         return {"links": len(fault.links)}
 
     async def lift(self, name: str, fault: Cut | Link) -> Proof:
@@ -116,15 +116,15 @@ class OnCuts(OnLinks):
         dropped = await self._allow(name, fault.links)
         return {"bites": dropped, "dropped": dropped}
 
-    async def take_back(self, name: str, fault: Cut | Link) -> None:
+    async def clean_up(self, name: str, fault: Cut | Link) -> None:
         if _is_by_filter(fault):
             await self._allow(name, fault.links)
         else:
-            await super().take_back(name, fault)
+            await super().clean_up(name, fault)
 
     async def _allow(self, name: str, links: Links | LinkBlocks) -> int:
         """Remove the packet filters' rules for the fault `name`.  Return how many packets they have dropped."""
-        peers, dropped = _peers(links), []
+        peers, dropped = _blocked_peers(links), []
 
         async def allow(node: int) -> None:
             dropped.append(await self.network.allow(node, peers[node], name))
@@ -137,19 +137,19 @@ class OnDisconnects(Handler):
     """Disconnects nodes from the network that connects them to all peers."""
 
     async def inject(self, name: str, fault: Disconnect) -> Proof:
-        self.means.interference.in_force[name] = fault
-        await self.states.each(fault.nodes, partial(self.network.set_connected, connected=False))
+        self.context.interference.in_force[name] = fault
+        await self.states.for_each(fault.nodes, partial(self.network.set_connected, connected=False))
         return {"disconnected": len(fault.nodes)}
 
     async def lift(self, name: str, fault: Disconnect) -> Proof:
         without = [not await self.network.is_connected(node) for node in fault.nodes]
         await self.states.undo_each(fault.nodes, partial(self.network.set_connected, connected=True))
-        del self.means.interference.in_force[name]
-        return seen_on(fault.nodes, sum(without))
+        del self.context.interference.in_force[name]
+        return node_proof(fault.nodes, sum(without))
 
-    async def take_back(self, name: str, fault: Disconnect) -> None:
+    async def clean_up(self, name: str, fault: Disconnect) -> None:
         await self.states.undo_each(fault.nodes, self._connect)
-        del self.means.interference.in_force[name]
+        del self.context.interference.in_force[name]
 
     async def _connect(self, node: int) -> None:
         if not await self.network.is_connected(node):
@@ -159,26 +159,26 @@ class OnDisconnects(Handler):
 class OnPauses(Handler):
     """Pauses processes.  Until the fault is lifted, each process must stand still and must not answer."""
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._found_dead: dict[str, list[int]] = {}
 
     async def inject(self, name: str, fault: Pause) -> Proof:
-        await self.states.each(fault.nodes, partial(self.states.pause, name))
-        self._found_dead[name] = list(filter(self.states.dead, fault.nodes))
+        await self.states.for_each(fault.nodes, partial(self.states.pause, name))
+        self._found_dead[name] = list(filter(self.states.is_dead, fault.nodes))
         return {"paused": len(fault.nodes)}
 
     async def lift(self, name: str, fault: Pause) -> Proof:
         still = sum(await asyncio.gather(*map(self.states.stands_still, fault.nodes)))
-        await self.take_back(name, fault)
-        always_dead = sum(map(self.states.held, self._found_dead.pop(name)))
-        return {**seen_on(fault.nodes, still), "bites": still - always_dead}
+        await self.clean_up(name, fault)
+        always_dead = sum(map(self.states.is_held, self._found_dead.pop(name)))
+        return {**node_proof(fault.nodes, still), "bites": still - always_dead}
 
-    async def take_back(self, name: str, fault: Pause) -> None:
-        await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
+    async def clean_up(self, name: str, fault: Pause) -> None:
+        await self.states.undo_each(fault.nodes, partial(self.states.release, name))
 
 
-class OnHolders(Handler):
+class OnPausedHolders(Handler):
     """Under the node contract, the clients are the run's own.  These already send nothing during their pause."""
 
     async def inject(self, name: str, fault: PauseHolder) -> Proof:
@@ -187,7 +187,7 @@ class OnHolders(Handler):
     async def lift(self, name: str, fault: PauseHolder) -> Proof:
         return {"bites": 1}
 
-    async def take_back(self, name: str, fault: PauseHolder) -> None:
+    async def clean_up(self, name: str, fault: PauseHolder) -> None:
         pass
 
 
@@ -199,8 +199,8 @@ class OnKills(Handler):
     the disk.  Damage must have changed a file.
     """
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._disks_hit: dict[str, list[int]] = {}
 
     async def inject(self, name: str, fault: Kill) -> Proof:
@@ -211,53 +211,53 @@ class OnKills(Handler):
             if fault.disk == "lose-unsynced":
                 await self.network.silence(node)
             await self.states.kill(name, node, wipe=fault.disk == "wipe")
-            if fault.disk == "lose-unsynced" and self.states.dead(node) and await self._lose_power(name, node):
+            if fault.disk == "lose-unsynced" and self.states.is_dead(node) and await self._lose_power(name, node):
                 hit.append(node)
-            if fault.disk in DAMAGES and self.states.dead(node):
+            if fault.disk in DAMAGES and self.states.is_dead(node):
                 changes[node] = await self.machines.damage(node, fault.disk, name)
                 if changes[node]:
                     hit.append(node)
-                    self.run.tell(node, EXCUSED, {"fault": name, "why": changes[node]})
+                    self.run.record_event(node, EXCUSED, {"fault": name, "why": changes[node]})
 
-        await self.states.each(fault.nodes, kill)
+        await self.states.for_each(fault.nodes, kill)
         return {"killed": len(fault.nodes), **proof_of(changes)}
 
     async def _lose_power(self, fault: str, node: int) -> bool:
-        before = await asyncio.to_thread(sizes_in, self.machines.data_directories().get(node))
+        before = await asyncio.to_thread(file_sizes, self.machines.data_directories().get(node))
         has_lost = await self.machines.lose_power(node)
-        after = await asyncio.to_thread(sizes_in, self.machines.data_directories().get(node))
-        if paths := emptied(before, after):
-            self.run.tell(node, FILES_EMPTIED, emptied_files(paths, were_replaced=False))
+        after = await asyncio.to_thread(file_sizes, self.machines.data_directories().get(node))
+        if paths := emptied_paths(before, after):
+            self.run.record_event(node, FILES_EMPTIED, emptied_files(paths, were_replaced=False))
         if undone := undone_between(before, after):
-            self.run.tell(node, UNDONE, undone.event(fault))
+            self.run.record_event(node, UNDONE, undone.event(fault))
         return has_lost
 
     async def lift(self, name: str, fault: Kill) -> Proof:
         await self._let_go(name, fault)
         hit = self._disks_hit.pop(name)
-        bit = sum(map(self.states.was_dead, fault.nodes if fault.disk in ("keep", "wipe") else hit))
-        return {**seen_on(fault.nodes, bit), "disk": fault.disk}
+        bit = sum(map(self.states.death_was_observed, fault.nodes if fault.disk in ("keep", "wipe") else hit))
+        return {**node_proof(fault.nodes, bit), "disk": fault.disk}
 
-    async def take_back(self, name: str, fault: Kill) -> None:
+    async def clean_up(self, name: str, fault: Kill) -> None:
         if fault.disk != "keep":  # no evidence would excuse the writes that were only on this disk
             raise HostError("a disk may be lost")
         await self._let_go(name, fault)
 
     async def _let_go(self, name: str, fault: Kill) -> None:
-        await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
+        await self.states.undo_each(fault.nodes, partial(self.states.release, name))
 
 
 class OnSkews(Handler):
     """Changes wall clocks.  Each node's own clock must show the offset, or the flips in the mode "strobe"."""
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._flips: dict[str, dict[int, int]] = {}  # fault -> node -> the flips that its clock has shown
 
     async def inject(self, name: str, fault: Skew) -> Proof:
         offset = int(fault.offset_ms * 1e6)
         self.states.skew_stops.begin(name)
-        await self.states.each(fault.nodes, partial(self.states.turn, name, offset))
+        await self.states.for_each(fault.nodes, partial(self.states.set_skew, name, offset))
         if fault.mode == "strobe":
             self._flips[name] = {node: int(bool(self.states.clocks.shown(name, node))) for node in fault.nodes}
             self._tasks[name] = asyncio.ensure_future(self._strobe(name, fault, offset))
@@ -270,8 +270,8 @@ class OnSkews(Handler):
 
         async def flip(node: int) -> None:
             on[node] = not on[node]
-            await self.states.turn(name, offset if on[node] else 0, node)
-            if on[node] and not self.states.held(node):
+            await self.states.set_skew(name, offset if on[node] else 0, node)
+            if on[node] and not self.states.is_held(node):
                 self._flips[name][node] += bool(self.states.clocks.shown(name, node))
 
         async def keep_flipping(node: int) -> None:
@@ -279,7 +279,7 @@ class OnSkews(Handler):
                 # The offset goes off at odd multiples of the period, so a late node falls into step again.
                 await asyncio.sleep((begun + on[node] * period_s - time.monotonic()) % (2 * period_s))
                 with suppress(NoAnswer):  # the node may have crashed; otherwise the next flip sets its clock
-                    await self.states.each([node], flip)
+                    await self.states.for_each([node], flip)
 
         async with asyncio.TaskGroup() as group:
             for node in fault.nodes:
@@ -294,65 +294,65 @@ class OnSkews(Handler):
             await self.states.observe_clock(node)
             shown = self.states.clocks.shown(name, node)
             if shown is None and fault.mode == "step":  # a step stays, and is observed when the node continues
-                shown = self.states.held(node)
+                shown = self.states.is_held(node)
             seen.append(bool(shown or counts.get(node) or self.states.skew_stops.has_stopped(name, node)))
             if fault.mode != "step":
-                await self.states.turn(name, 0, node)
+                await self.states.set_skew(name, 0, node)
 
         await self.states.undo_each(fault.nodes, end)
         self.states.skew_stops.end(name, fault, time.monotonic_ns())
         flips = min(counts.values(), default=0)
-        return {**seen_on(fault.nodes, sum(seen)), "bites": flips or sum(seen), "flips": flips}
+        return {**node_proof(fault.nodes, sum(seen)), "bites": flips or sum(seen), "flips": flips}
 
-    async def take_back(self, name: str, fault: Skew) -> None:
+    async def clean_up(self, name: str, fault: Skew) -> None:
         turned = [node for node in fault.nodes if self.states.clocks.turned_by(name, node)]
-        await self.states.undo_each(turned, partial(self.states.turn, name, 0))
+        await self.states.undo_each(turned, partial(self.states.set_skew, name, 0))
         self.states.skew_stops.end(name, fault, time.monotonic_ns())
 
 
-class OnLies(Handler):
+class OnByzantine(Handler):
     """Makes nodes follow a Byzantine strategy.  The nodes count their lies.
 
     On a paused node, a strategy begins or ends when the node continues.
     """
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._liars: dict[str, list[int]] = {}  # fault -> the nodes that follow its strategy
 
     async def inject(self, name: str, fault: Byzantine) -> Proof:
         liars = self._liars[name] = []
 
         async def start(node: int) -> None:
-            await cast(ContractControl, self.control).lie(node, name, fault.strategy)
+            await cast(ContractControl, self.control).set_strategy(node, name, fault.strategy)
             liars.append(node)
 
-        await self.states.each(fault.nodes, start, running=True)
+        await self.states.for_each(fault.nodes, start, running=True)
         return {"liars": len(liars)}
 
     async def lift(self, name: str, fault: Byzantine) -> Proof:
         lies = dict.fromkeys(fault.nodes, 0)
 
         async def stop(node: int) -> None:
-            lies[node] = await cast(ContractControl, self.control).lie(node, name, None)
+            lies[node] = await cast(ContractControl, self.control).set_strategy(node, name, None)
 
         await self.states.undo_each(self._liars.pop(name), stop, running=True)
         return {"bites": sum(lies.values()), **{f"node{node}": count for node, count in lies.items()}}
 
-    async def take_back(self, name: str, fault: Byzantine) -> None:
+    async def clean_up(self, name: str, fault: Byzantine) -> None:
         await self.lift(name, fault)
 
 
 Handlers = dict[type[BaseFault], type[Handler]]
 HANDLERS: Handlers = {
-    Cut: OnCuts,
+    Cut: OnPartitions,
     Link: OnLinks,
     Disconnect: OnDisconnects,
     Pause: OnPauses,
-    PauseHolder: OnHolders,
+    PauseHolder: OnPausedHolders,
     Kill: OnKills,
     Skew: OnSkews,
-    Byzantine: OnLies,
+    Byzantine: OnByzantine,
     Join: OnJoins,
     Lag: OnLags,
     Leave: OnLeaves,
@@ -372,7 +372,7 @@ def _is_by_filter(fault: Cut | Link) -> bool:
     return isinstance(fault, Cut) and fault.by == "filter"
 
 
-def _peers(links: Links | LinkBlocks) -> dict[int, list[int]]:
+def _blocked_peers(links: Links | LinkBlocks) -> dict[int, list[int]]:
     """Return, for each node, the peers whose packets it must drop."""
     found: dict[int, list[int]] = {}
     for source, target in links:

@@ -23,10 +23,10 @@ from harness.backends.real.machines import Machines
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
 
-LIAR = "faults.byzantine"
+BYZANTINE_MODULE = "faults.byzantine"
 """The program that runs as a Byzantine node, whatever the subject is."""
 NO_NETWORK = "these nodes have no network of their own"
-ASK_SECONDS = 2.0
+REQUEST_TIMEOUT_S = 2.0
 T = TypeVar("T")
 Sides = Mapping[int, frozenset[int]]
 """For each node that has a twin, the nodes that talk with the twin."""
@@ -114,7 +114,7 @@ class Network(ABC):
         """Remove the rules that `drop` has set for `fault`.  Return how many packets they have dropped."""
         raise HostError(NO_NETWORK)
 
-    async def side_effect(self) -> str | None:
+    async def start_problem(self) -> str | None:
         """Return one line if this network has harmed the nodes without any fault.  That may explain a failed start."""
         return None
 
@@ -149,7 +149,7 @@ class NodeControl(ABC):
     async def invoke(self, instance: int, op: Op) -> Answer: ...
 
     @abstractmethod
-    async def status(self, instance: int, timeout_s: float = ASK_SECONDS) -> Any:
+    async def status(self, instance: int, timeout_s: float = REQUEST_TIMEOUT_S) -> Any:
         """Return at least the instance's "state" and its "wall" clock.  Raises NoAnswer."""
 
     @abstractmethod
@@ -178,7 +178,7 @@ class NodeControl(ABC):
         """
         return False
 
-    async def last_look(self) -> None:
+    async def observe_after_load(self) -> None:
         """Observe what only shows after the last operation.  A run that is given up does not come here."""
         return
 
@@ -206,7 +206,7 @@ class Hosts:
             try:
                 await self.control.start()
             except NotReady as error:
-                if cause := await self.network.side_effect():
+                if cause := await self.network.start_problem():
                     error.args = (f"{cause}. So {error}",)
                 raise
 
@@ -310,7 +310,7 @@ async def for_all(nodes: Iterable[int], what: Callable[[int], Awaitable[None]]) 
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def together(steps: Sequence[Callable[[], Awaitable[None]]]) -> None:
+async def run_concurrently(steps: Sequence[Callable[[], Awaitable[None]]]) -> None:
     """Take all steps in parallel.  The first error cancels the others."""
     await for_all(range(len(steps)), lambda step: steps[step]())
 

@@ -6,13 +6,13 @@ import asyncio
 
 from faults.fault import Proof
 from faults.kinds.lag import Lag
-from harness.backends.real.handler import Handler, Means
+from harness.backends.real.handler import Handler, HandlerContext
 from harness.backends.snapshot_signs import RECEIVED, SNAPSHOT, FileWatch
 
 
 class OnLags(Handler):
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._watches: dict[str, tuple[FileWatch, int | None]] = {}  # fault -> the files, and the bytes so far
 
     async def inject(self, name: str, fault: Lag) -> Proof:
@@ -29,5 +29,5 @@ class OnLags(Handler):
             proof[RECEIVED] = received - before
         return proof
 
-    async def take_back(self, name: str, fault: Lag) -> None:
+    async def clean_up(self, name: str, fault: Lag) -> None:
         self._watches.pop(name, None)

@@ -19,15 +19,15 @@ from typing import IO, Any
 from faults.roles import names_of
 from harness.backends.dns.service import NameService
 from harness.backends.real.disk_copy import DiskCopy
-from harness.backends.real.starvation import Ticks
+from harness.backends.real.starvation import CpuTimes
 from harness.plan.plan import Plan, link_limit
 from harness.subjects.subject import Subject, previous_of
 from harness.support.errors import HostError
 from harness.support.last_words import last_words
 
-ROLES = ("node", "twin", "stranger")
-COLLECTOR_START_S, COLLECTOR_LOOK_EVERY_S = 20.0, 0.05
-EXPORT_EVERY_MS = 200
+INSTANCE_KINDS = ("node", "twin", "stranger")
+COLLECTOR_START_TIMEOUT_S, COLLECTOR_POLL_INTERVAL_S = 20.0, 0.05
+EXPORT_INTERVAL_MS = 200
 """An SDK would keep its spans for 5 s, so they would count for the wrong time, or come too late."""
 
 
@@ -62,7 +62,7 @@ class Machines(ABC):
     def folder(self, instance: int) -> str:
         """Return the name of the instance's folder, such as "twin3"."""
         role, node = divmod(instance, self._cluster.nodes)
-        return f"{ROLES[role]}{node}"
+        return f"{INSTANCE_KINDS[role]}{node}"
 
     def stored_folder(self, instance: int) -> str:
         """Return the name of the instance's folder in a stored run: its own name, if it has one."""
@@ -182,9 +182,9 @@ class Machines(ABC):
     async def start_collector(self) -> None:
         """The collector prints its URL when it listens."""
         await asyncio.to_thread(self._start_collector)
-        printed, until = "", time.monotonic() + COLLECTOR_START_S
+        printed, until = "", time.monotonic() + COLLECTOR_START_TIMEOUT_S
         while not printed.endswith("\n") and time.monotonic() < until:
-            await asyncio.sleep(COLLECTOR_LOOK_EVERY_S)
+            await asyncio.sleep(COLLECTOR_POLL_INTERVAL_S)
             printed += await asyncio.to_thread(self._new_collector_output)
         if not printed.startswith("http://"):
             raise HostError(f"the collector of spans does not start: {last_words(printed) or 'it said nothing'}")
@@ -201,7 +201,7 @@ class Machines(ABC):
         return {
             "OTEL_EXPORTER_OTLP_ENDPOINT": f"{self.collector_url}/{instance}",
             "OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf",
-            "OTEL_BSP_SCHEDULE_DELAY": str(EXPORT_EVERY_MS),
+            "OTEL_BSP_SCHEDULE_DELAY": str(EXPORT_INTERVAL_MS),
         }
 
     def note_start(self, instance: int) -> None:
@@ -216,11 +216,11 @@ class Machines(ABC):
         """Return the ids of the run's containers, if it has any."""
         return frozenset()
 
-    def remote_processors(self) -> Callable[[], Ticks] | None:
+    def remote_cpu_reader(self) -> Callable[[], CpuTimes] | None:
         """If the nodes run on another machine than the harness, return what reads the time of its processors."""
         return None
 
-    def unseen_processor_ns(self) -> int:
+    def unseen_cpu_ns(self) -> int:
         """Return the processor time so far of the run's processes that the harness cannot see.  Does not block."""
         return 0
 

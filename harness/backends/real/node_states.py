@@ -23,17 +23,17 @@ from harness.backends.skew_stops import RESTART_NS, SkewStops
 from harness.plan.plan import Plan
 from harness.support.errors import HostError
 
-ENDED_SECONDS = 1.0
+EXIT_NOTICE_TIMEOUT_S = 1.0
 """A node's host knows that the node has ended within this time."""
-PAUSED_ASK_SECONDS = 0.2
+SILENCE_TIMEOUT_S = 0.2
 """A node that answers within this time is not paused."""
-BUG = re.compile(r"(ended \()?exit 70\b")
+BUG_EXIT = re.compile(r"(ended \()?exit 70\b")
 """How `Machines.ended` begins for a node that reports a bug of its own."""
 
 STOP_UNDER_SKEW = "(stop under a skew)"
 """Stands in for the id of a fault while it holds such a node dead."""
 
-OnNode = Callable[[int], Awaitable[object]]
+NodeAction = Callable[[int], Awaitable[object]]
 
 
 class Death(NamedTuple):
@@ -89,11 +89,11 @@ class NodeStates:
         self.failing_disks: dict[int, set[str]] = {}
         """The faults that make the writes of each node fail."""
 
-    def dead(self, node: int) -> bool:
+    def is_dead(self, node: int) -> bool:
         """Return whether a fault holds the node dead."""
         return node in self._dead
 
-    def held(self, node: int) -> bool:
+    def is_held(self, node: int) -> bool:
         """Return whether a fault holds the node dead or paused."""
         return bool(self._held.get(node))
 
@@ -116,7 +116,9 @@ class NodeStates:
         """Return whether a failing disk explains why the node has ended by itself."""
         if not self.failing_disks.get(node):
             return False
-        return not BUG.match(reason) or not self._machines.subjects[node].kind.contract  # a server has its own codes
+        return (
+            not BUG_EXIT.match(reason) or not self._machines.subjects[node].kind.contract
+        )  # a server has its own codes
 
     async def hold_ended(self, fault: str, node: int) -> None:
         """Treat a node that has ended by itself as one that `fault` has killed."""
@@ -127,26 +129,26 @@ class NodeStates:
     async def restart_stopped(self, node: int) -> None:
         """Start a node again that has stopped under a skew."""
         self.skew_stops.note_stop(node)
-        await self.each([node], partial(self.hold_ended, STOP_UNDER_SKEW))
+        await self.for_each([node], partial(self.hold_ended, STOP_UNDER_SKEW))
         await asyncio.sleep(RESTART_NS / 1e9)
         for fault, step in self.skew_stops.take_steps(time.monotonic_ns()).items():
-            await self.undo_each(step.nodes, partial(self.turn, fault, 0))
-        await self.undo_each([node], partial(self.let_go, STOP_UNDER_SKEW))
+            await self.undo_each(step.nodes, partial(self.set_skew, fault, 0))
+        await self.undo_each([node], partial(self.release, STOP_UNDER_SKEW))
 
     async def _hold_if_ended(self, fault: str, node: int) -> None:
         reason = await asyncio.to_thread(self._machines.ended, node) if self.failing_disks.get(node) else None
         if reason is not None and self.is_excused(node, reason):
             await self.hold_ended(fault, node)
 
-    def stopped(self, node: int) -> bool:
+    def is_stopped(self, node: int) -> bool:
         """Return whether the node is dead, paused or still starting."""
-        return self.held(node) or self.dead(node)
+        return self.is_held(node) or self.is_dead(node)
 
-    def lost(self, fault: str) -> str | None:
+    def lost_skew(self, fault: str) -> str | None:
         """Return one line if the end of `fault` let a node run without a skew that was in force."""
         return self._lost.get(fault)
 
-    async def each(self, nodes: Sequence[int], what: OnNode, *, running: bool = False) -> None:
+    async def for_each(self, nodes: Sequence[int], what: NodeAction, *, running: bool = False) -> None:
         """Call `what` for all nodes in parallel, and wait for all.  Then raise the first error, if there is one.
 
         Two faults never act on one node at the same time.  With `running`, wait until no fault holds the node.
@@ -155,7 +157,7 @@ class NodeStates:
         async def one(node: int) -> None:
             lock = self._locks.setdefault(node, asyncio.Condition())
             async with lock:
-                await lock.wait_for(lambda: not (running and self.held(node)) or node in self.gone)
+                await lock.wait_for(lambda: not (running and self.is_held(node)) or node in self.gone)
                 try:
                     await what(node)
                 finally:
@@ -166,7 +168,7 @@ class NodeStates:
             if isinstance(result, BaseException):
                 raise result
 
-    async def undo_each(self, nodes: Sequence[int], what: OnNode, *, running: bool = False) -> None:
+    async def undo_each(self, nodes: Sequence[int], what: NodeAction, *, running: bool = False) -> None:
         """Call `what` as `each` does, but ignore errors of nodes that have ended by themselves."""
 
         async def one(node: int) -> None:
@@ -176,22 +178,22 @@ class NodeStates:
                 if not await self._has_ended(node):
                     raise
 
-        await self.each(nodes, one, running=running)
+        await self.for_each(nodes, one, running=running)
 
     async def _has_ended(self, node: int) -> bool:
         """Return whether the node has ended by itself.
 
         The node's host may know this only a moment after a request to the node has failed.
         """
-        until = time.monotonic() + ENDED_SECONDS
+        until = time.monotonic() + EXIT_NOTICE_TIMEOUT_S
         while (ended := await asyncio.to_thread(self._machines.ended, node)) is None and time.monotonic() < until:
-            await asyncio.sleep(PAUSED_ASK_SECONDS)
+            await asyncio.sleep(SILENCE_TIMEOUT_S)
         return ended is not None
 
     async def pause(self, fault: str, node: int) -> None:
         """Pause the node until `fault` lets it go.  Call `let_go` even after an error."""
         await self._hold_if_ended(fault, node)
-        held = self.held(node)
+        held = self.is_held(node)
         if not held and self._before_pause is not None:
             self.work_at_pause[node] = await self._before_pause(node)
         self._held.setdefault(node, set()).add(fault)
@@ -204,18 +206,18 @@ class NodeStates:
 
         The host's word is not enough, because it may be wrong.
         """
-        if self.dead(node):
+        if self.is_dead(node):
             return True
         return await self._is_silent(node) if self._machines.paused(node) else False
 
-    async def kill(self, fault: str, node: int, *, wipe: bool, gently: OnNode | None = None) -> None:
+    async def kill(self, fault: str, node: int, *, wipe: bool, gently: NodeAction | None = None) -> None:
         """Kill the node, and keep it dead until `fault` lets it go.  Call `let_go` even after an error.
 
         If another fault has already killed the node, only wipe its disk.  A node that has ended by itself stays as it
         is.  `gently` gets the chance to end the node first, unless the node is paused or its disk fails.
         """
         await self._hold_if_ended(fault, node)
-        unhindered = not self.held(node) and not self.failing_disks.get(node)
+        unhindered = not self.is_held(node) and not self.failing_disks.get(node)
         self._held.setdefault(node, set()).add(fault)
         death = self._deaths.get(node)
         if death is not None:
@@ -231,14 +233,14 @@ class NodeStates:
             await self._machines.kill(node, wipe=wipe)
             self._deaths[node] = Death(life, await self._is_silent(node), wipe)
 
-    def was_dead(self, node: int) -> bool:
+    def death_was_observed(self, node: int) -> bool:
         """Return whether the node's death and restart were observed.
 
         If another fault still holds the node dead, it is enough that the death was observed.
         """
         return self._seen_dead.pop(node, False) or (node in self._deaths and self._deaths[node].silent)
 
-    async def let_go(self, fault: str, node: int) -> None:
+    async def release(self, fault: str, node: int) -> None:
         """End the hold of `fault` on the node.  If no other fault holds the node, it continues or restarts.
 
         A node that has ended by itself is not restarted.
@@ -254,7 +256,7 @@ class NodeStates:
         try:
             if await asyncio.to_thread(self._machines.ended, node) is not None:
                 return
-            restarts = self.dead(node)
+            restarts = self.is_dead(node)
             await (self._restart(node) if restarts else self._resume(node))
         finally:
             self._dead.discard(node)
@@ -305,20 +307,20 @@ class NodeStates:
 
     async def _is_silent(self, node: int) -> bool:
         try:
-            await self._hosts.control.status(node, PAUSED_ASK_SECONDS)
+            await self._hosts.control.status(node, SILENCE_TIMEOUT_S)
         except NoAnswer:
             return True
         return False
 
-    async def turn(self, fault: str, offset: int, node: int) -> None:
+    async def set_skew(self, fault: str, offset: int, node: int) -> None:
         """Set how much `fault` adds to the node's wall clock (ns).
 
         The clock of a dead or paused node is set when the node continues.
         """
-        await self.clocks.turn(fault, offset, node, running=not self.held(node))
+        await self.clocks.turn(fault, offset, node, running=not self.is_held(node))
         await self.observe_clock(node)
 
     async def observe_clock(self, node: int) -> None:
         """Read the node's clock, unless a fault holds the node."""
-        if not self.held(node):
+        if not self.is_held(node):
             await self.clocks.observe(node)

@@ -31,15 +31,15 @@ from harness.support.scheduler import ThreadTimes, thread_times
 
 OWNER = "KNHK_HARNESS_OWNER"
 """In the environment of each process of a run.  The value begins with the process id of its harness."""
-FULL = 1 - IDLE_MIN
+DEMAND_MIN = 1 - IDLE_MIN
 """The least demand of a run that fills the machine, for each processor."""
 SHARE_MIN = 0.75
 """The least share of the processors' time that such a run has really used."""
-RESTLESS = 0.7
+CPU_BOUND_SHARE = 0.7
 """A thread that runs for this share of the time in which it could, would also use the time in which it waits."""
-HELD_UP = 0.25
+HELD_UP_SHARE = 0.25
 """A process is held up if its threads together wait for a processor for this share of the time."""
-EVERY_NS, READINGS = 400_000_000, 6
+READING_INTERVAL_NS, READINGS = 400_000_000, 6
 """A measurement spans so many readings, about two seconds.  In a shorter time, a burst of work looks like spinning."""
 UNSEEN = -1
 """In a reading, this id stands for all processes that the harness cannot see."""
@@ -57,11 +57,11 @@ def used_between(before: dict[int, Usage], after: dict[int, Usage]) -> int:
     """Return the processor time (ns) that the processes used between two readings, which are by process id."""
     used = sum(usage.used_ns - (before[pid].used_ns if pid in before else 0) for pid, usage in after.items())
     # The whole time of an ended process moves to its parent, and a part of it was counted before.
-    used -= sum(before[pid].used_ns for pid in before.keys() - after.keys() if _has_heir(pid, before, after))
+    used -= sum(before[pid].used_ns for pid in before.keys() - after.keys() if _has_living_ancestor(pid, before, after))
     return max(0, used)
 
 
-def _has_heir(ended: int, before: dict[int, Usage], after: dict[int, Usage]) -> bool:
+def _has_living_ancestor(ended: int, before: dict[int, Usage], after: dict[int, Usage]) -> bool:
     """Return whether an ancestor of the process is still in the run.  None is, after the end of a whole container."""
     ancestor = ended
     for _ in before:  # reused process ids could form a cycle
@@ -81,7 +81,7 @@ def demand(before: dict[int, Usage], after: dict[int, Usage], elapsed_ns: int) -
             former = (before[pid].threads if pid in before else {}).get(thread, ThreadTimes(0, 0))
             ran, waited = times.ran_ns - former.ran_ns, times.waited_ns - former.waited_ns
             share = ran / max(elapsed_ns - waited, ran, 1)
-            if share >= RESTLESS:
+            if share >= CPU_BOUND_SHARE:
                 needed += max(0, share - ran / elapsed_ns)
     return needed
 
@@ -91,7 +91,7 @@ def is_filling(before: dict[int, Usage], after: dict[int, Usage], elapsed_ns: in
     if processors == 0:
         return False
     share = used_between(before, after) / (elapsed_ns * processors)
-    return share >= SHARE_MIN and demand(before, after, elapsed_ns) >= FULL * processors
+    return share >= SHARE_MIN and demand(before, after, elapsed_ns) >= DEMAND_MIN * processors
 
 
 def is_held_up(before: dict[int, Usage], after: dict[int, Usage], elapsed_ns: int) -> bool:
@@ -101,7 +101,7 @@ def is_held_up(before: dict[int, Usage], after: dict[int, Usage], elapsed_ns: in
     for pid, usage in after.items():
         former = before[pid].threads if pid in before else {}
         waits = (times.waited_ns - former.get(id, ThreadTimes(0, 0)).waited_ns for id, times in usage.threads.items())
-        if sum(waits) >= HELD_UP * elapsed_ns:
+        if sum(waits) >= HELD_UP_SHARE * elapsed_ns:
             return True
     return False
 
@@ -128,9 +128,9 @@ class OwnLoad:
         if containers != self._containers:
             self._containers, self._examined = containers, {}
 
-    def fills(self, now: int) -> bool:
+    def fills_machine(self, now: int) -> bool:
         """Return whether the run alone would have filled its processors in the latest measurement."""
-        if now - self._readings[-1][0] >= EVERY_NS:
+        if now - self._readings[-1][0] >= READING_INTERVAL_NS:
             after = self.read()
             self._readings.append((now, after))
             begun, before = self._readings[0]

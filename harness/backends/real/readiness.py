@@ -10,14 +10,14 @@ import aiohttp
 
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
 
-READY_SECONDS = 20.0
-READY_EVERY_S = 0.08
+READY_TIMEOUT_S = 20.0
+POLL_INTERVAL_S = 0.08
 """Each question costs milliseconds of CPU time, which the nodes need for their start."""
-Check = Callable[[bool], None]
+StartCheck = Callable[[bool], None]
 """Raises HostError if the process has ended, or if the argument says that its time is over.  It may block."""
 
 
-async def answers(session: aiohttp.ClientSession, address: str, token: str) -> bool:
+async def is_ready(session: aiohttp.ClientSession, address: str, token: str) -> bool:
     """Return whether GET /status at `address` ("host:port") gives 200."""
     try:
         headers = {"Authorization": f"Bearer {token}"}
@@ -28,25 +28,25 @@ async def answers(session: aiohttp.ClientSession, address: str, token: str) -> b
         return False
 
 
-async def node_answers(address: str, token: str, check: Check) -> None:
+async def wait_for_node(address: str, token: str, check: StartCheck) -> None:
     async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=2.0)) as session:
-        await _until(lambda: answers(session, address, token), check)
+        await _poll_until(lambda: is_ready(session, address, token), check)
 
 
-async def relay_answers(relay: ToxiproxyServer, check: Check) -> ToxiproxyServer:
-    async def answers() -> bool:
+async def wait_for_relay(relay: ToxiproxyServer, check: StartCheck) -> ToxiproxyServer:
+    async def is_ready() -> bool:
         try:
             await asyncio.to_thread(relay.version)
         except ToxiproxyError:
             return False
         return True
 
-    await _until(answers, check)
+    await _poll_until(is_ready, check)
     return relay
 
 
-async def _until(answers: Callable[[], Awaitable[bool]], check: Check) -> None:
-    until = time.monotonic() + READY_SECONDS
-    while not await answers():
+async def _poll_until(is_ready: Callable[[], Awaitable[bool]], check: StartCheck) -> None:
+    until = time.monotonic() + READY_TIMEOUT_S
+    while not await is_ready():
         await asyncio.to_thread(check, time.monotonic() > until)
-        await asyncio.sleep(READY_EVERY_S)
+        await asyncio.sleep(POLL_INTERVAL_S)

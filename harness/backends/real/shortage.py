@@ -18,7 +18,7 @@ FREE_BYTES_MIN = 8 * 1024 * 1024
 FILES_MIN = 256
 """A node needs a socket for each peer and each client, and files for its database."""
 
-_LACKS = {
+_SHORTAGE_BY_ERRNO = {
     errno.ENOSPC: "the disk is full",
     errno.EDQUOT: "the disk quota is used up",
     errno.EMFILE: "the harness has no file descriptor left (ulimit -n)",
@@ -26,16 +26,16 @@ _LACKS = {
     errno.EAGAIN: "no process can be started any more (ulimit -u)",
     errno.ENOMEM: "no memory is left",
 }
-_KILLED = (-signal.SIGKILL, 128 + signal.SIGKILL)
+_SIGKILL_EXIT_CODES = (-signal.SIGKILL, 128 + signal.SIGKILL)
 """Exit codes after SIGKILL: of the process itself, and of a shell that started it."""
 
 
-def lack_behind(error: OSError) -> str | None:
+def shortage_behind(error: OSError) -> str | None:
     """Return what this machine lacks if `error` shows a shortage, else None."""
-    return _LACKS.get(error.errno or 0)
+    return _SHORTAGE_BY_ERRNO.get(error.errno or 0)
 
 
-def too_few_files() -> str | None:
+def raise_open_files_limit() -> str | None:
     """Raise the limit of open files if it is too low for a node.  Return one line if this is not possible."""
     allowed, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     if allowed != resource.RLIM_INFINITY and allowed < FILES_MIN:
@@ -77,20 +77,20 @@ class Shortage:
         self._kills = kills
         self._kills_before = kills()
 
-    def look(self, directory: Path | None) -> str | None:
+    def check_disk(self, directory: Path | None) -> str | None:
         """Check the disk of `directory`.  Return one line about the first shortage of the run, else None."""
         if self.found is None and directory is not None:
             self.found = full_disk(directory)
         return self.found
 
-    def blame(self, error: OSError) -> None:
+    def note_error(self, error: OSError) -> None:
         """Note a shortage if it made a call of the harness fail with `error`."""
-        self.found = self.found or lack_behind(error)
+        self.found = self.found or shortage_behind(error)
 
-    def ended(self, what: str, code: int) -> None:
+    def note_exit(self, what: str, code: int) -> None:
         """Note a lack of memory if the process `what`, which the harness did not kill, ended by SIGKILL.
 
         This counts only if the kernel has killed a process for lack of memory during the run.
         """
-        if code in _KILLED and self._kills() > self._kills_before:
+        if code in _SIGKILL_EXIT_CODES and self._kills() > self._kills_before:
             self.found = self.found or f"this machine has no memory left: the kernel's OOM killer ran, and {what} ended"

@@ -23,17 +23,17 @@ VALUE_DEPTH_MAX = 8
 """Lists and maps in an attribute are cut below this depth, because a history limits the depth of its events."""
 LOCALHOST = "127.0.0.1"
 
-Heard = Callable[[str, int, int, dict[str, Any]], None]
+OnExport = Callable[[str, int, int, dict[str, Any]], None]
 """Called for each export with (agent id in its URL, monotonic ns, Unix ns, data of the event)."""
 
 
-class Receiver:
+class TelemetryReceiver:
     """Receives the telemetry of nodes on loopback.  Each node exports to the URL of `start`, "/" and its agent id.
 
     The path of that URL is a secret, so other users of the machine cannot add telemetry to a run.
     """
 
-    def __init__(self, heard: Heard) -> None:
+    def __init__(self, heard: OnExport) -> None:
         self._heard = heard
         self._exports = 0
         self._path = f"/{secrets.token_hex(16)}"

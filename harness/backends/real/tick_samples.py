@@ -13,8 +13,13 @@ The result has the form of a node's answer to GET /ticks, so checkers and report
 
 from __future__ import annotations
 
+import asyncio
+import base64
+import gzip
+import io
 import re
 import threading
+import zlib
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
@@ -25,9 +30,12 @@ import msgspec
 
 from checkers.cost.ticks import TICK_NS
 from checkers.evidence.histograms import HIGHEST_NS, histogram_of
-from harness.backends.real.looks import NAME_CHARS_MAX, PHASES_MAX
+from harness.backends.real.collector import BODY_BYTES_MAX
+from harness.backends.real.machines import Machines
+from harness.backends.real.telemetry import attributes_of
+from harness.backends.real.tick_reader import NAME_CHARS_MAX, PHASES_MAX
 
-AS_SPECIFIED = ".latency_ticks"
+LATENCY_SUFFIX = ".latency_ticks"
 UNIT_NS = {"ticks": TICK_NS, "ns": 1, "us": 1000, "ms": 1_000_000}
 PHASE_OF_SPAN = {"mesh.gossip.round": "gossip"}
 WRAPPERS = ("fields", "attributes")
@@ -50,6 +58,55 @@ class TracedSpan(NamedTuple):
     took_ns: int
     fields: Mapping[str, Any]
     events: list[SpanEvent]
+
+
+class TickSources:
+    """The logs are read only when a node's ticks are asked for, so the load has the machine in between."""
+
+    def __init__(self, machines: Machines, claimed: Collection[str]) -> None:
+        self._machines = machines
+        self._samples = [TickSamples(claimed) for _ in range(machines.plan.cluster.nodes)]
+        self._unfinished_export = ""
+        self._reading = threading.Lock()
+
+    async def report(self, node: int) -> dict[str, Any]:
+        """Return what the node would answer to GET /ticks."""
+        return await asyncio.to_thread(self._read, node)
+
+    def _read(self, node: int) -> dict[str, Any]:
+        with self._reading:
+            *exports, self._unfinished_export = (self._unfinished_export + self._machines.new_exports()).split("\n")
+            for line in exports:
+                for exporter, span in spans_in_line(line):
+                    if exporter < len(self._samples):  # the others are twins and impostors
+                        self._samples[exporter].take_span(span)
+            self._samples[node].take_log(self._machines.new_output(node))
+            return self._samples[node].report()
+
+
+def spans_in_line(line: str) -> Iterator[tuple[int, TracedSpan]]:
+    """Yield the node and each span of one line of the `collector`.  A broken export has none."""
+    from google.protobuf import json_format
+    from google.protobuf.message import DecodeError
+    from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+
+    try:
+        number, form, packed = line.split()
+        node = int(number)
+        body = gzip.GzipFile(fileobj=io.BytesIO(base64.b64decode(packed))).read(BODY_BYTES_MAX)
+        if form == "json":
+            request = json_format.Parse(body, ExportTraceServiceRequest(), ignore_unknown_fields=True)
+        else:
+            request = ExportTraceServiceRequest.FromString(body)
+    except (ValueError, OSError, EOFError, zlib.error, DecodeError, json_format.ParseError):
+        return
+    for resource in request.resource_spans:
+        for span in (span for scope in resource.scope_spans for span in scope.spans):
+            events = [
+                SpanEvent(event.name, event.time_unix_nano, attributes_of(event.attributes)) for event in span.events
+            ]
+            took_ns = span.end_time_unix_nano - span.start_time_unix_nano
+            yield node, TracedSpan(span.name, took_ns, attributes_of(span.attributes), events)
 
 
 class TickSamples:
@@ -84,7 +141,7 @@ class TickSamples:
                 self._take_field(name, value)
             if phase is None:
                 self._note_name(span.name)
-            elif not any(name == phase + AS_SPECIFIED for name, _ in fields):
+            elif not any(name == phase + LATENCY_SUFFIX for name, _ in fields):
                 self._add(phase, span.took_ns)
             self._take_phase_events(span.events)
 
@@ -105,8 +162,8 @@ class TickSamples:
             return
         if name in self._claimed:
             self._add(name, number * UNIT_NS[unit])
-        elif name.endswith(AS_SPECIFIED):
-            self._add(name.removesuffix(AS_SPECIFIED), number * TICK_NS)
+        elif name.endswith(LATENCY_SUFFIX):
+            self._add(name.removesuffix(LATENCY_SUFFIX), number * TICK_NS)
         else:
             self._note_name(name)
 
@@ -119,7 +176,7 @@ class TickSamples:
         if len(self._other_names) < PHASES_MAX:
             self._other_names.add(name[:NAME_CHARS_MAX])
 
-    def told(self) -> dict[str, Any]:
+    def report(self) -> dict[str, Any]:
         """Return all samples so far, as `looks.ToldTicks` has them."""
         with self._lock:
             phases = {

@@ -17,7 +17,7 @@ from faults.grudges import groups
 from faults.kinds.cut import Cut
 from faults.kinds.twin_scenes import Scene
 from faults.kinds.twins import Twins
-from harness.backends.real.handler import Handler, Means, seen_on
+from harness.backends.real.handler import Handler, HandlerContext, node_proof
 from harness.backends.real.hosts import Traffic
 from harness.plan.limits import SECOND
 
@@ -26,8 +26,8 @@ TWIN_EVENTS = ("committed", "certified")
 
 
 class OnTwins(Handler):
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._cut: Cut | None = None
         self._changing = asyncio.Lock()  # a change of scene runs in threads, which no cancellation ends
 
@@ -39,9 +39,9 @@ class OnTwins(Handler):
         hidden = groups((fault.side, (*fault.others, *fault.nodes)))
         if fault.scenes:
             hidden = tuple(permutations(fault.touches(), 2))
-        self.means.interference.in_force[name] = Cut(links=hidden)
+        self.context.interference.in_force[name] = Cut(links=hidden)
         await self._set_cut(name, fault.cut())
-        await self.states.each(fault.nodes, start)
+        await self.states.for_each(fault.nodes, start)
         self._tasks[name] = asyncio.create_task(self._play_scenes(name, fault))
         return {"twins": len(fault.nodes)}
 
@@ -76,7 +76,7 @@ class OnTwins(Handler):
                 await self._cancel(name)
         finally:
             sent = [twin.sent for twin in await self._remove_twins(name, fault)]
-        return {**seen_on(fault.nodes, sum(map(bool, sent))), "bytes": sum(sent)}
+        return {**node_proof(fault.nodes, sum(map(bool, sent))), "bytes": sum(sent)}
 
     async def _remove_twins(self, name: str, fault: Twins) -> list[Traffic]:
         traffic: list[Traffic] = []
@@ -89,10 +89,10 @@ class OnTwins(Handler):
         await self.states.undo_each(fault.nodes, partial(self.states.kill, name, wipe=False))
         # The partition ends first.  Toxiproxy takes seconds to change a link whose container has ended.
         await self._set_cut(name, None)
-        await self.states.each(fault.nodes, stop)
-        await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
-        self.means.interference.in_force.pop(name, None)
+        await self.states.for_each(fault.nodes, stop)
+        await self.states.undo_each(fault.nodes, partial(self.states.release, name))
+        self.context.interference.in_force.pop(name, None)
         return traffic
 
-    async def take_back(self, name: str, fault: Twins) -> None:
+    async def clean_up(self, name: str, fault: Twins) -> None:
         await self.lift(name, fault)

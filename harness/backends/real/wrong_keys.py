@@ -15,20 +15,20 @@ from faults.kinds.kind import NodesFault
 from faults.kinds.wrong_key import UNDER_OWN_NAME, WrongKey
 from harness.backends.backend import Op
 from harness.backends.real.churn import OnStrangers
-from harness.backends.real.contract import ContractControl, Impostor
-from harness.backends.real.handler import Means
+from harness.backends.real.contract_control import ContractControl, Impostor
+from harness.backends.real.handler import HandlerContext
 from harness.plan.forged_writes import FIRST_FORGED, forgeable_objects
 from harness.plan.workloads import WORKLOADS
 from harness.support.errors import HostError
 
-WRITE_EVERY_S = 0.25
+WRITE_INTERVAL_S = 0.25
 
 
 class OnWrongKeys(OnStrangers):
     """An impostor is the instance that a stranger would be."""
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._contract = cast(ContractControl, self.control)
         self._values = count(2 * FIRST_FORGED)  # apart from those of the fault `signer`
         self._taken: dict[str, int] = {}
@@ -41,7 +41,7 @@ class OnWrongKeys(OnStrangers):
             await self._take_address(name, node)
             impostors.append(await self._start_impostor(node))
 
-        await self.states.each(fault.nodes, start)
+        await self.states.for_each(fault.nodes, start)
         self._taken[name] = 0
         self._tasks[name] = asyncio.create_task(self._keep_writing(name, impostors))
         proof: Proof = {"impostors": len(impostors)}
@@ -64,7 +64,7 @@ class OnWrongKeys(OnStrangers):
                 action, value = WORKLOADS[entry.type].new_write(next(self._values))
                 answer = await self.control.invoke(impostor, Op(entry.name, entry.type, action, value))
                 self._taken[name] += answer.outcome == "ok"
-            await asyncio.sleep(WRITE_EVERY_S)
+            await asyncio.sleep(WRITE_INTERVAL_S)
 
     async def lift(self, name: str, fault: NodesFault) -> Proof:
         await self._cancel(name)

@@ -18,9 +18,9 @@ from nacl.signing import SigningKey
 from faults.streams import stream
 from harness.backends.adapter_calls import NOT_RUNNING, Call
 from harness.backends.backend import Answer, Op
-from harness.backends.real.answers import ContractBroken, decode, said_on
-from harness.backends.real.configuration import CONFIG, NodeFiles, write_configuration
-from harness.backends.real.control import answer_for, request_for
+from harness.backends.real.answers import ContractBroken, decode, prefix_errors_with
+from harness.backends.real.configuration import CONFIG, NodeCredentials, write_configuration
+from harness.backends.real.control_client import build_request, parse_response
 from harness.backends.simulated_commands import client
 from harness.backends.simulated_commands.client import CONTROL_PORT, TOKEN
 from harness.backends.simulator.host import Host, MakeNode
@@ -46,7 +46,7 @@ class CommandMesh(ServerMesh):
         random = stream(plan.seed, "keys")
         self._authority = SigningKey(random.randbytes(32))
         keys = [SigningKey(random.randbytes(32)) for _ in self.places]
-        self._files = [NodeFiles(bytes(key.verify_key).hex(), bytes(key).hex(), TOKEN) for key in keys]
+        self._files = [NodeCredentials(bytes(key.verify_key).hex(), bytes(key).hex(), TOKEN) for key in keys]
         self._names = {files.agent: agent.hex() for files, agent in zip(self._files, self.agents, strict=True)}
 
     def recipe(self, subject: Subject) -> Recipe:
@@ -105,7 +105,7 @@ class CommandHost(ServerHost):
         if self._clients is None or self._server is None:
             done(NOT_RUNNING)
             return
-        method, path, query, body = request_for(op)
+        method, path, query, body = build_request(op)
         request = [method, f"{path}?{urlencode(query)}" if query else path, body and body.decode()]
         timeout_s = self._mesh.plan.operation_timeout_ns / SECOND
         call = Call(op.client.partition(".")[0], "request", request, timeout_s, result=True)
@@ -116,8 +116,8 @@ class CommandHost(ServerHost):
             return response
         status, body = response.value
         try:
-            with said_on(route):
-                answer = answer_for(op, status, _json_in(body, is_needed=status == 200))
+            with prefix_errors_with(route):
+                answer = parse_response(op, status, _json_in(body, is_needed=status == 200))
         except ContractBroken as error:
             self.tell("broke-contract", {"error": str(error)})
             return Answer("info", error=str(error), breaks_contract=True)

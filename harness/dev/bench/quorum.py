@@ -223,9 +223,9 @@ async def _flooded(plan: Plan) -> str:
         said = []
         for level in ("local", "stable"):
             calm = await _open_loop(hosts, level)
-            await hosts.control.lie(liar, level, "flood", 5.0)
+            await hosts.control.set_strategy(liar, level, "flood", 5.0)
             flooded = await _open_loop(hosts, level)
-            lies = await hosts.control.lie(liar, level, None, 5.0)
+            lies = await hosts.control.set_strategy(liar, level, None, 5.0)
             ratio = _p(flooded, 99) / max(_p(calm, 99), 0.001)
             said.append(
                 f"{level} writes p99 {_p(calm, 99):.1f} ms, {_p(flooded, 99):.1f} ms beside {lies} frames of it: "

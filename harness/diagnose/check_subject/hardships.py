@@ -10,7 +10,7 @@ import time
 
 from checkers.service.quorum_times import TIMER_NS
 from harness.backends.backend import Op
-from harness.backends.real.proof import ObservedProof
+from harness.backends.real.link_proof import ObservedProof
 from harness.diagnose.check_subject.mesh import BOTH, CUT, WAIT_S, Mesh, came_true
 from harness.diagnose.check_subject.rules import Rule
 from harness.plan.workloads import WORKLOADS

@@ -12,10 +12,9 @@ from checkers.cost.windows import CLIENT
 from faults.kinds import signer
 from harness.backends.backend import Answer, Op
 from harness.backends.real.answers import ContractBroken
-from harness.backends.real.event_poller import EVENTS_RULE, ToldEvents
-from harness.backends.real.looks import RULE as TICKS_RULE
-from harness.backends.real.looks import ToldTicks
-from harness.backends.real.tick_sources import TickSources
+from harness.backends.real.event_poller import EVENTS_RULE, EventsResponse
+from harness.backends.real.tick_reader import TICKS_RULE, TicksResponse
+from harness.backends.real.tick_samples import TickSources
 from harness.diagnose.check_subject.mesh import BOTH, WAIT_S, Mesh, came_true
 from harness.diagnose.check_subject.rules import Rule
 from harness.plan.forged_writes import FIRST_FORGED
@@ -44,7 +43,7 @@ async def events(mesh: Mesh) -> None:
     async def told() -> bool:
         nonlocal after
         try:
-            page = msgspec.convert(await mesh.get(0, "/events", after=str(after)), ToldEvents)
+            page = msgspec.convert(await mesh.get(0, "/events", after=str(after)), EventsResponse)
         except msgspec.ValidationError as error:
             raise ContractBroken(f"GET /events: {error}, and the contract says: {EVENTS_RULE}") from None
         after = page.next
@@ -57,7 +56,7 @@ async def events(mesh: Mesh) -> None:
 async def ticks(mesh: Mesh) -> None:
     """Check that the answer to GET /ticks has the right shape."""
     try:
-        msgspec.convert(await mesh.get(0, "/ticks"), ToldTicks)
+        msgspec.convert(await mesh.get(0, "/ticks"), TicksResponse)
     except msgspec.ValidationError as error:
         raise ContractBroken(f"GET /ticks: {error}, and the contract says: {TICKS_RULE}") from None
 
@@ -66,7 +65,7 @@ async def samples(mesh: Mesh) -> str:
     """Check that the nodes' logs and spans have each phase in the table `[ticks]`."""
     claimed = mesh.subject.ticks or {}
     sources = TickSources(mesh.hosts.machines, claimed)
-    reports = [await sources.told(node) for node in BOTH]
+    reports = [await sources.report(node) for node in BOTH]
     phases = sorted({phase for report in reports for phase in report["phases"]})
     seen = ", ".join(sorted({*phases, *(name for report in reports for name in report["other_names"])})) or "none"
     missing = [phase for phase in claimed if phase not in phases and phase != CLIENT]

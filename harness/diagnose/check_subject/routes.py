@@ -7,7 +7,7 @@ from typing import Any
 
 from harness.backends.backend import Op
 from harness.backends.real.answers import ANSWER_DEPTH_MAX
-from harness.backends.real.control import DEFINITE
+from harness.backends.real.control_client import DEFINITE_FAILURES
 from harness.diagnose.check_subject.mesh import Mesh, is_set
 from harness.diagnose.check_subject.rules import Rule
 from harness.plan.workloads import WORKLOADS
@@ -105,7 +105,7 @@ async def several(mesh: Mesh) -> None:
         await _holds(mesh, "several", kind, wanted, Rule.DURABLE)
     half = [{**good[0], "object": "half"}, {**good[0], "object": "half", "type": "nothing"}]
     code, _ = await mesh.send("POST", "/operations", {"operations": half})
-    if code in DEFINITE:
+    if code in DEFINITE_FAILURES:
         value = await mesh.read(0, "half", kind)
         came = f"status {code}, and its first operation was carried out"
         mesh.expect(not value, "POST /operations with a right and a wrong operation", came, Rule.DEFINITE)
@@ -159,8 +159,8 @@ async def _holds(mesh: Mesh, name: str, kind: str, wanted: Any, rule: Rule) -> N
 async def _is_refused(mesh: Mesh, method: str, path: str, said: str, body: Any = None) -> None:
     code, told = await mesh.send(method, path, body)
     route = f"{method} {path} with {said}"
-    mesh.expect(code in DEFINITE, route, f"status {code}", Rule.MALFORMED)
-    if code in DEFINITE:
+    mesh.expect(code in DEFINITE_FAILURES, route, f"status {code}", Rule.MALFORMED)
+    if code in DEFINITE_FAILURES:
         error = told.get("error") if isinstance(told, dict) else None
         one_line = isinstance(error, str) and len(error.splitlines()) == 1
         mesh.expect(one_line, route, f"status {code} with {told!r:.60}", Rule.ERRORS)

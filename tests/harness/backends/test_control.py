@@ -8,7 +8,7 @@ from aiohttp import web
 
 from harness.backends.backend import Answer, Op
 from harness.backends.real.answers import NoAnswer
-from harness.backends.real.control import Control
+from harness.backends.real.control_client import ControlClient
 
 ADD = Op("s", "gset", "add", 7)
 READ = Op("a/b %", "gset", "read")
@@ -25,7 +25,7 @@ def ask_a_node(handler, ask: Op) -> Answer:
         site = web.TCPSite(runner, "127.0.0.1", 0)
         await site.start()
         port = runner.addresses[0][1]
-        control = Control()
+        control = ControlClient()
         try:
             return await control.ask(f"127.0.0.1:{port}", "secret", ask)
         finally:
@@ -57,7 +57,7 @@ def test_a_refused_connection_is_definite() -> None:
         held.bind(("127.0.0.1", 0))  # bound, and never listening
 
         async def run() -> Answer:
-            control = Control()
+            control = ControlClient()
             try:
                 return await control.ask(f"127.0.0.1:{held.getsockname()[1]}", "t", ADD)
             finally:
@@ -75,7 +75,7 @@ def test_a_connection_that_never_opens_is_definite() -> None:
             filler.connect_ex(full.getsockname())
 
         async def run() -> Answer:
-            control = Control()
+            control = ControlClient()
             try:
                 return await control.ask(f"127.0.0.1:{full.getsockname()[1]}", "secret", ADD)
             finally:
@@ -205,7 +205,7 @@ def test_a_clock_that_was_not_set_is_an_error() -> None:
         await runner.setup()
         site = web.TCPSite(runner, "127.0.0.1", 0)
         await site.start()
-        control = Control()
+        control = ControlClient()
         try:
             with pytest.raises(NoAnswer, match="404"):
                 await control.set_clock(f"127.0.0.1:{runner.addresses[0][1]}", "t", 5, 1.0)

@@ -36,7 +36,7 @@ PATIENT_START = f"""
 import sys
 from harness.__main__ import start
 from harness.backends.real import readiness
-readiness.READY_SECONDS = {LONG_S}
+readiness.READY_TIMEOUT_S = {LONG_S}
 sys.exit(start())
 """
 PATIENT_HARNESS = [sys.executable, "-c", PATIENT_START]

@@ -15,8 +15,8 @@ from harness.backends.backend import Op
 from harness.backends.docker import gateway
 from harness.backends.docker.trial import try_control
 from harness.backends.docker.tunnel import ENGINE_HEADER, LOOPBACK, Tunnel, corrected_lead
-from harness.backends.real.control import Control
-from harness.backends.real.starvation import TELL_NS, Starvation
+from harness.backends.real.control_client import ControlClient
+from harness.backends.real.starvation import REPORT_INTERVAL_NS, Starvation
 from harness.support.errors import HostError
 from tests.harness.backends.docker_here import needs_docker
 
@@ -73,7 +73,7 @@ def dial(tunnel, server):
 
 def add_at(port):
     async def ask():
-        control = Control()
+        control = ControlClient()
         try:
             return await control.ask(f"{LOOPBACK}:{port}", "token", Op("s", "gset", "add", 1))
         finally:
@@ -115,7 +115,7 @@ def test_the_clocks_of_a_virtual_machine_are_measured_and_our_own_need_no_correc
 
 def test_a_machine_whose_gateway_does_not_answer_has_no_idle_processor():
     starvation = Starvation(0, Tunnel().processor_ticks)
-    assert starvation.look(TELL_NS).lasted == TELL_NS
+    assert starvation.poll(REPORT_INTERVAL_NS).duration_ns == REPORT_INTERVAL_NS
 
 
 def test_a_slow_reading_keeps_the_lead_and_a_drift_moves_it():

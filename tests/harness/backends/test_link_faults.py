@@ -8,7 +8,7 @@ import pytest
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
 from faults.toxiproxy import find_server
-from harness.backends.real.links import LinkFaults
+from harness.backends.real.relay_toxics import LinkFaults
 from tests.faults.relays import needs_toxiproxy, real_server
 from tests.waiting import PATIENCE_S
 

@@ -16,13 +16,13 @@ def test_the_kill_is_proven_at_each_step_of_the_restart(step):
     hosts.control.status.side_effect = NoAnswer("dead")
     states = NodeStates(hosts, before_kill=AsyncMock(), before_restart=Mock())
     proofs = []
-    getattr(hosts, step).side_effect = lambda node: proofs.append(states.was_dead(node))
+    getattr(hosts, step).side_effect = lambda node: proofs.append(states.death_was_observed(node))
 
     async def overlap():
         await states.pause("pause", 0)
         await states.kill("kill", 0, wipe=False)
-        await states.let_go("kill", 0)
-        await states.let_go("pause", 0)
+        await states.release("kill", 0)
+        await states.release("pause", 0)
 
     asyncio.run(overlap())
-    assert proofs[0] and not states.stopped(0)
+    assert proofs[0] and not states.is_stopped(0)

@@ -9,7 +9,7 @@ import pytest
 
 from harness.backends.local.processes import Process
 from harness.backends.real.own_load import OwnLoad, Usage, demand, is_filling, used_between
-from harness.backends.real.starvation import Ticks, processor_ticks
+from harness.backends.real.starvation import CpuTimes, read_cpu_times
 from harness.support.scheduler import ThreadTimes
 
 
@@ -53,7 +53,7 @@ def test_what_a_container_used_before_the_measurement_does_not_count(monkeypatch
 
 def test_an_idle_processor_that_the_run_may_not_use_does_not_count(tmp_path):
     (tmp_path / "stat").write_text("cpu  9 0 0 9 0\ncpu1 9 0 0 0 0\ncpu10 0 0 0 9 0\n")
-    assert processor_ticks(tmp_path / "stat", processors={1}) == Ticks(idle=0, total=9)
+    assert read_cpu_times(tmp_path / "stat", processors={1}) == CpuTimes(idle=0, total=9)
 
 
 @pytest.mark.skipif(not psutil.LINUX, reason="needs Linux")
@@ -76,4 +76,4 @@ def test_containers_that_cannot_be_seen_count_by_their_total(share, fills):
     elapsed_ns, totals = 10**12, [0]
     own_load = OwnLoad(0, unseen_ns=lambda: totals[-1])
     totals.append(int(share * elapsed_ns * len(own_load.processors)))
-    assert own_load.fills(elapsed_ns) == fills
+    assert own_load.fills_machine(elapsed_ns) == fills

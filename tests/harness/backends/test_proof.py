@@ -6,10 +6,10 @@ import pytest
 
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
-from harness.backends.real import proof
+from harness.backends.real import link_proof
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.interference import Interference
-from harness.backends.real.proof import ObservedProof
+from harness.backends.real.link_proof import ObservedProof
 
 S = 1_000_000_000
 LINKS = ((0, 1), (0, 2), (1, 0), (2, 0))
@@ -23,7 +23,7 @@ def peer(echo_s=None, *, connected=True, trip_ms=1):
 def evidence(monkeypatch, before, now, *, lasted_s=4.0, fault=None, deaf=()):
     """What is said of `fault`, where each link stood as in `before`, and stands as in `now` after `lasted_s`."""
     told, clock = dict(before), [0]
-    monkeypatch.setattr(proof.time, "monotonic_ns", lambda: clock[0])
+    monkeypatch.setattr(link_proof.time, "monotonic_ns", lambda: clock[0])
 
     async def status(node):
         if node in deaf:
@@ -61,7 +61,7 @@ def test_one_link_of_four_is_not_enough(monkeypatch):
 
 def test_links_that_carried_nothing_before_are_left_out(monkeypatch):
     before = links(peer(0.1), peer(5.0), peer(0.1, connected=False), peer() | {"last_echo_ns": None})
-    monkeypatch.setattr(proof, "SETTLE_SECONDS", -1.0)
+    monkeypatch.setattr(link_proof, "CONNECT_WAIT_S", -1.0)
     assert evidence(monkeypatch, before, links(peer(4.1), peer(9.0), peer(connected=False), peer(4.1))) == (1, 1)
 
 
@@ -83,7 +83,7 @@ def test_latency_shows_on_each_link_and_jitter_on_one(monkeypatch, jitter_ms, fo
 
 @pytest.mark.parametrize(("trip_ms", "found"), [(31, (4, 4)), (2, (0, 4))], ids=["slowed", "bypassed"])
 def test_a_node_that_is_busy_when_latency_begins_does_not_hide_it(monkeypatch, trip_ms, found):
-    monkeypatch.setattr(proof, "EARLY_LOOK_EVERY_S", 0.0)
+    monkeypatch.setattr(link_proof, "BASELINE_POLL_INTERVAL_S", 0.0)
     slow, others, report = Link(links=LINKS, latency_ms=30.0), Interference(lambda node: False), peer()
 
     async def status(node):
@@ -128,7 +128,7 @@ FAST, SLOWED, DOWN = peer(0.1), peer(0.1, trip_ms=101), peer(connected=False)
 def test_a_fault_is_judged_by_the_times_when_no_other_hides_it(monkeypatch, fault, steps, found):
     """Each step lasts two seconds, and has the other fault in force and the report about each link."""
     step = 0
-    monkeypatch.setattr(proof.time, "monotonic_ns", lambda: step * 2 * S)
+    monkeypatch.setattr(link_proof.time, "monotonic_ns", lambda: step * 2 * S)
     others = Interference(lambda node: node == 0 and steps[step][0] == "dead")
 
     async def status(node):
@@ -144,7 +144,7 @@ def test_a_fault_is_judged_by_the_times_when_no_other_hides_it(monkeypatch, faul
 def watched(monkeypatch, fault, before, looks, *, confirmed_s=0.0):
     """The proof of `fault`, which the relay confirms after `confirmed_s`.  `looks` has what all links say, by time."""
     clock, told = [0], [before]
-    monkeypatch.setattr(proof.time, "monotonic_ns", lambda: clock[0])
+    monkeypatch.setattr(link_proof.time, "monotonic_ns", lambda: clock[0])
 
     async def status(node):
         return {"peers": [{"agent": str(b), **told[0]} for a, b in LINKS if a == node]}

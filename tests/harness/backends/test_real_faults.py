@@ -156,7 +156,7 @@ class Run:
         if not self.stuck_clocks:
             self.clocks[node] = offset
 
-    async def lie(self, node: int, fault: str, strategy: str | None) -> int:
+    async def set_strategy(self, node: int, fault: str, strategy: str | None) -> int:
         if node in self.deaf or self.hosts.paused(node):
             raise NoAnswer("deaf")
         if strategy is None:
@@ -272,7 +272,7 @@ def test_a_node_goes_on_if_its_fault_was_not_confirmed(order: str, fault) -> Non
 
     run = play(script)
     assert run.told == [("+f", {}, f"{order} is not confirmed")] and not run.broke
-    assert run.hosts.state == {0: "up"} and not run.faults.states.dead(0)
+    assert run.hosts.state == {0: "up"} and not run.faults.states.is_dead(0)
 
 
 def test_a_wipe_that_failed_may_have_taken_a_disk_so_the_run_ends() -> None:
@@ -365,7 +365,7 @@ def test_a_node_that_ends_while_it_is_restarted_is_not_the_harness_s_failure() -
 
     run = play(script)
     assert not run.broke and run.told[1][2] is None and run.told[1][1]["bit"] == 1
-    assert not run.faults.states.dead(0), "it is not the fault that keeps it down"
+    assert not run.faults.states.is_dead(0), "it is not the fault that keeps it down"
 
 
 def test_a_strobe_that_no_clock_shows_did_not_bite() -> None:

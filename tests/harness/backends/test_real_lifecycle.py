@@ -18,12 +18,12 @@ from harness.backends.kind import BackendKind
 from harness.backends.local.hosts import LocalControl, LocalHosts
 from harness.backends.local.machines import LocalMachines
 from harness.backends.real import backend as backend_module
-from harness.backends.real import contract
+from harness.backends.real import contract_control
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.backend import RealBackend
 from harness.backends.real.hosts import Hosts, Network
 from harness.backends.real.node_states import NodeStates
-from harness.backends.real.starvation import Span, Starvation
+from harness.backends.real.starvation import Starvation, StarvedPeriod
 from harness.backends.support import support_of
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
@@ -58,8 +58,8 @@ class Machines(Hosts):
 
     def __init__(self) -> None:
         machines = Mock(LocalMachines, plan=plan(), unused_disks=[], idle_disks=[], memory=dict, containers=frozenset)
-        machines.unseen_processor_ns.return_value = 0
-        machines.remote_processors.return_value = None
+        machines.unseen_cpu_ns.return_value = 0
+        machines.remote_cpu_reader.return_value = None
         machines.take_events = list
         machines.configure_mock(name="machines", ended=self.ended, pause=self.pause, paused=lambda node: False)
         control = LocalControl(machines, Mock(control_address="node{}".format))
@@ -124,7 +124,7 @@ class Answers:
 
 @pytest.fixture
 def machines(monkeypatch: pytest.MonkeyPatch) -> Machines:
-    monkeypatch.setattr(contract, "Control", Answers)
+    monkeypatch.setattr(contract_control, "ControlClient", Answers)
     return Machines()
 
 
@@ -245,7 +245,7 @@ def test_a_foreign_mesh_is_judged_by_the_phases_that_it_has(
     ticks: int, verdict: str, machines: Machines, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Answers, "compact_ticks", ticks)
-    monkeypatch.setattr(Starvation, "look", lambda *_: None)  # these ticks do not depend on this machine
+    monkeypatch.setattr(Starvation, "poll", lambda *_: None)  # these ticks do not depend on this machine
     budget = 'budget = "own"\nsamples_min = 1\nown = { compact = { p50 = 100 } }\n'
     results = run(machines, monkeypatch, f'[[checks]]\nname = "ticks"\n[checks.options]\n{budget}').verdict.results
     assert [one.validity for one in results if one.checker == "ticks"] == [verdict]
@@ -348,9 +348,9 @@ def test_a_machine_without_an_idle_processor_is_told_of_every_node(
 ) -> None:
     class Starved:
         def __init__(self, begun: int, read: object) -> None:
-            self.told = [Span(begun + 200_000_000, 30_000_000)]
+            self.told = [StarvedPeriod(begun + 200_000_000, 30_000_000)]
 
-        def look(self, now: int) -> Span | None:
+        def poll(self, now: int) -> StarvedPeriod | None:
             return self.told.pop() if self.told and now > self.told[0].end else None
 
     monkeypatch.setattr(backend_module, "Starvation", Starved)
@@ -393,7 +393,7 @@ def test_what_was_fetched_before_a_pause_is_outdated_when_the_node_continues(mac
     )
     asyncio.run(states.pause("pause-0", 1))
     assert states.work_at_pause == {1: counts}
-    asyncio.run(states.let_go("pause-0", 1))
+    asyncio.run(states.release("pause-0", 1))
     assert not states.work_at_pause
 
 
@@ -405,7 +405,7 @@ def test_what_nodes_say_while_they_are_asked_for_ticks_is_no_part_of_the_run(
     async def get(self: Answers, node: str, token: str, path: str, timeout_s: float, **query: str) -> Any:
         if path == "/ticks":
             asked.append(node)
-            await asyncio.sleep(3 * backend_module.EVENTS_EVERY_S)
+            await asyncio.sleep(3 * backend_module.EVENTS_POLL_INTERVAL_S)
         if path != "/events":
             return {}
         busy = [{"name": "state", "monotonic": 1, "wall": 1, "data": {"to": "partitioned"}}] if asked else []

@@ -14,8 +14,15 @@ from harness.backends.docker.hosts import DockerHosts
 from harness.backends.local import hosts as hosts_module
 from harness.backends.local.hosts import LocalHosts
 from harness.backends.real import shortage
-from harness.backends.real.control import Control
-from harness.backends.real.shortage import FILES_MIN, FREE_BYTES_MIN, Shortage, full_disk, oom_kills, too_few_files
+from harness.backends.real.control_client import ControlClient
+from harness.backends.real.shortage import (
+    FILES_MIN,
+    FREE_BYTES_MIN,
+    Shortage,
+    full_disk,
+    oom_kills,
+    raise_open_files_limit,
+)
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run import execution
@@ -101,7 +108,7 @@ def test_a_node_that_cannot_be_started_again_is_no_crash(
 def test_a_node_that_the_kernel_ended_for_memory_is_no_crash(code: int, kills: int, found: bool) -> None:
     counts = iter([5, 5 + kills])
     machine = Shortage(lambda: next(counts))
-    machine.ended("node 1", code)
+    machine.note_exit("node 1", code)
     assert ("no memory left" in (machine.found or "")) == found
 
 
@@ -116,13 +123,13 @@ def test_a_harness_without_file_descriptors_does_not_say_that_a_node_refused(mon
         raise aiohttp.ClientConnectorError(key, OSError(errno.EMFILE, "Too many open files"))
 
     async def ask() -> None:
-        control = Control()
+        control = ControlClient()
         try:
             await control.ask("x:1", "token", Op("", "", "digest"))
         finally:
             await control.close()
 
-    monkeypatch.setattr(Control, "exchange", exchange)
+    monkeypatch.setattr(ControlClient, "exchange", exchange)
     with pytest.raises(RunBroken, match="file descriptor"):
         asyncio.run(ask())
 
@@ -139,6 +146,6 @@ def test_nodes_get_the_files_that_they_need_or_the_run_is_unknown(most, said, mo
     allowed = [(60, most)]
     monkeypatch.setattr(shortage.resource, "getrlimit", lambda what: allowed[-1])
     monkeypatch.setattr(shortage.resource, "setrlimit", lambda what, limits: allowed.append(limits))
-    told = too_few_files()
+    told = raise_open_files_limit()
     assert told is None if said is None else said in told
     assert allowed[-1] == (min(most, FILES_MIN), most)

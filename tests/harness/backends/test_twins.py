@@ -4,7 +4,7 @@ from itertools import product
 
 import pytest
 
-from harness.backends.real.wiring import reached
+from harness.backends.real.relay_network import reached_instance
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
@@ -25,7 +25,7 @@ def test_two_twins_form_one_side_and_their_originals_the_other() -> None:
     sides = {0: frozenset({2}), 1: frozenset({2})}
     peers: dict[int, set[int]] = {instance: set() for instance in range(6)}
     for source, target in product(range(6), range(4)):
-        if source % 4 != target and (instance := reached(source, target, sides, 4)) is not None:
+        if source % 4 != target and (instance := reached_instance(source, target, sides, 4)) is not None:
             peers[source].add(instance)
     assert peers == {0: {1, 3}, 1: {0, 3}, 2: {3, 4, 5}, 3: {0, 1, 2}, 4: {2, 5}, 5: {2, 4}}
 

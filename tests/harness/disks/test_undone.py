@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from harness.backends.real.emptied_files import undone_between
+from harness.backends.real.power_loss import undone_between
 from harness.backends.undone import LISTED_MAX, UNDONE, LostContent, LostName, Undone, path_text
 from harness.explain.event_words import EventWords
 from harness.explain.undone_words import in_brief, on_nodes

@@ -3,7 +3,7 @@ from dataclasses import replace
 import pytest
 
 from harness.backends.real.own_load import Usage
-from harness.backends.real.starvation import Ticks
+from harness.backends.real.starvation import CpuTimes
 from harness.nightly import outside_load
 from harness.nightly.outside_load import LoadMeter, ProcessorTime, outside_share
 from harness.nightly.trends import night_figures
@@ -60,10 +60,10 @@ def test_other_programs_count_only_if_they_fill_the_machine(idle_s, own_s, share
 
 def test_the_work_of_a_process_that_nobody_inherits_stays_our_own(monkeypatch):
     """A fork server works for 99 % of the time, and is then killed."""
-    machine = iter(Ticks(idle=0, total=100 * seconds) for seconds in (0, 100_000, 101_000))
+    machine = iter(CpuTimes(idle=0, total=100 * seconds) for seconds in (0, 100_000, 101_000))
     harness = {1: Usage(0, 0, {})}
     processes = iter([harness, harness | {2: Usage(1, 99_000 * 10**9, {})}, harness])
-    monkeypatch.setattr(outside_load, "processor_ticks", lambda processors: next(machine))
+    monkeypatch.setattr(outside_load, "read_cpu_times", lambda processors: next(machine))
     monkeypatch.setattr(outside_load, "_own_processes", lambda: next(processes))
     meter = LoadMeter()
     for _ in range(3):

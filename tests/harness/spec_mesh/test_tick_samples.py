@@ -16,14 +16,13 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from checkers.cost.ticks import TICK_NS
 from checkers.cost.windows import decode
 from harness.backends.real import collector
-from harness.backends.real.looks import PHASES_MAX
-from harness.backends.real.tick_samples import TickSamples
-from harness.backends.real.tick_sources import spans_in_line
+from harness.backends.real.tick_reader import PHASES_MAX
+from harness.backends.real.tick_samples import TickSamples, spans_in_line
 
 
 def ticks_of(samples):
     """Return the samples of each phase, in ticks."""
-    phases = samples.told()["phases"].items()
+    phases = samples.report()["phases"].items()
     return {name: sorted(round(ns / TICK_NS) for ns in decode(told["histogram"]).elements()) for name, told in phases}
 
 
@@ -62,12 +61,12 @@ def test_a_line_counts_once_when_it_is_whole():
 
 def test_a_claimed_field_has_its_own_unit_and_others_are_only_named():
     samples = from_log('{"flush_us": 25, "wait_ms": 3, "peers": 4}\n', claimed=["flush_us"])
-    assert (ticks_of(samples), samples.told()["other_names"]) == ({"flush_us": [100]}, ["wait_ms"])
+    assert (ticks_of(samples), samples.report()["other_names"]) == ({"flush_us": [100]}, ["wait_ms"])
 
 
 def test_endless_names_do_not_crowd_out_a_claimed_phase():
     names = "".join(f"p{number}.latency_ticks=1 q{number}_ms=1\n" for number in range(3 * PHASES_MAX))
-    told = from_log(names, "gossip.latency_ticks=5\n", claimed=["gossip"]).told()
+    told = from_log(names, "gossip.latency_ticks=5\n", claimed=["gossip"]).report()
     assert "gossip" in told["phases"]
     assert len(told["phases"]) == len(told["other_names"]) == PHASES_MAX
 
@@ -105,7 +104,7 @@ def test_the_spans_of_the_specification_are_samples(exports, compression):
     provider.shutdown()
     samples = received(4, claimed=["db.commit"])
     assert ticks_of(samples) == {"gossip": [7, 80], "push": [2], "db.commit": [40]}
-    assert samples.told()["other_names"] == ["GET /status"]
+    assert samples.report()["other_names"] == ["GET /status"]
 
 
 def post(url, body, **headers):

@@ -26,7 +26,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from checkers.compose import check
 from checkers.history import History, NodeEvent
-from harness.backends.real.telemetry import BODY_BYTES_MAX, Receiver, metrics_in, spans_in
+from harness.backends.real.telemetry import BODY_BYTES_MAX, TelemetryReceiver, metrics_in, spans_in
 from harness.observers.mesh.header import telemetry_schema
 from knhk_mesh.effects import Event, Send
 from knhk_mesh.formats.commits import open_commit
@@ -287,7 +287,7 @@ def test_the_receiver_of_the_harness_refuses_what_is_too_much_or_no_message() ->
     heard: list[tuple] = []
 
     async def send() -> list[int]:
-        receiver = Receiver(lambda *told: heard.append(told))
+        receiver = TelemetryReceiver(lambda *told: heard.append(told))
         url = await receiver.start()
         bodies = [ExportTraceServiceRequest().SerializeToString(), b"\xff" * 9, bytes(BODY_BYTES_MAX + 1)]
         try:
@@ -309,7 +309,7 @@ def test_the_receiver_takes_gzip_within_its_limit() -> None:
     exports = [("gzip", packed), ("gzip", packed[:-5]), ("gzip", b"plain"), ("gzip", large), ("br", packed)]
 
     async def send() -> list[int]:
-        receiver = Receiver(lambda *event: heard.append(event))
+        receiver = TelemetryReceiver(lambda *event: heard.append(event))
         url = f"{await receiver.start()}/ab/v1/traces"
         try:
             async with aiohttp.ClientSession(trust_env=False) as session:
@@ -326,7 +326,7 @@ def test_the_receiver_takes_gzip_within_its_limit() -> None:
 
 def test_the_receiver_takes_no_export_without_its_secret() -> None:
     async def send() -> list[int]:
-        receiver = Receiver(lambda *event: None)
+        receiver = TelemetryReceiver(lambda *event: None)
         url = await receiver.start()
         address = url.rpartition("/")[0]
         try:

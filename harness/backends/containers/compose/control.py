@@ -19,7 +19,7 @@ from harness.backends.containers.machines import ContainerMachines
 from harness.backends.namespaces.client import ClientProcess
 from harness.backends.namespaces.control import CLIENT_LOG, AdapterControl, warn_once
 from harness.backends.namespaces.network import SwitchNetwork
-from harness.backends.real.hosts import for_all, together
+from harness.backends.real.hosts import for_all, run_concurrently
 from harness.backends.supervision.exits import BETWEEN_STARTS, Exit
 from harness.backends.supervision.start_order import StartOrder
 from harness.subjects.subject import Subject
@@ -46,7 +46,7 @@ class ComposeControl(AdapterControl):
         steps = [partial(self._start_in_order, order, number) for number in range(len(self._services.members))]
         steps += [partial(self._open_client, node) for node in range(self._nodes)]
         try:
-            await together(steps)
+            await run_concurrently(steps)
             checked = [node for node in range(self._nodes) if node in self._monitors]
             await for_all([node for node in checked if not self._answers_clients(node)], self._await_health)
             await self._await_cluster()

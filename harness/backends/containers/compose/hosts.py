@@ -12,7 +12,7 @@ from harness.backends.containers.compose.services import Services
 from harness.backends.containers.machines import ContainerMachines
 from harness.backends.local.machines import LOG
 from harness.backends.namespaces.network import SwitchNetwork
-from harness.backends.real.hosts import Hosts, together
+from harness.backends.real.hosts import Hosts, run_concurrently
 from harness.plan.plan import Plan
 from harness.subjects.compose.project import project_of
 from harness.subjects.subject import Subject
@@ -36,7 +36,7 @@ class ComposeHosts(Hosts):
         self.machines.killed.update(range(self._nodes))  # a node counts as dead until it starts
         async with self.machines.starting():
             await self.services.prepare()
-            await together([partial(asyncio.to_thread, self.services.create), self._start_network])
+            await run_concurrently([partial(asyncio.to_thread, self.services.create), self._start_network])
             await self.control.start()
         self.control.readiness.is_up = True
 

@@ -30,7 +30,7 @@ from harness.backends.dns.zone import Zone
 from harness.backends.docker.engine import engine_errors
 from harness.backends.local.assertions import VARIABLE
 from harness.backends.local.machines import LOG
-from harness.backends.real.hosts import for_all, together
+from harness.backends.real.hosts import for_all, run_concurrently
 from harness.backends.supervision.exits import OnRestart
 from harness.subjects.adapter.addresses import FileBook
 from harness.subjects.compose.project import ComposeProject, Spec, Step
@@ -91,7 +91,7 @@ class Services:
         storage = Storage(self.members, self._images, nodes=len(self._project.nodes))
         steps = [partial(self._make_holder, number) for number in range(len(self.members))]
         steps += [partial(storage.make, store, self._machines) for store in storage.stores]
-        await together([partial(asyncio.to_thread, step) for step in steps])
+        await run_concurrently([partial(asyncio.to_thread, step) for step in steps])
         self._write_project(storage)
 
     def _inspect_images(self) -> list[Spec]:

@@ -22,7 +22,7 @@ from harness.plan.plan import PlannedCluster
 
 NETWORK = "network"
 SILENT, SILENT_MS = "silent", 86_400_000
-RECEIVED = "toxiproxy_proxy_received_bytes_total"
+RECEIVED_METRIC = "toxiproxy_proxy_received_bytes_total"
 ORDINARY_MS = 2.0
 """A link without loss needs no toxics for its ordinary state if latency and jitter add up to at most this."""
 
@@ -33,7 +33,7 @@ CAPABILITIES = {
 }
 
 
-def traffic_of(relay: ToxiproxyServer) -> dict[int, int]:
+def bytes_sent_by_node(relay: ToxiproxyServer) -> dict[int, int]:
     """Return how many bytes each node has sent on its links, with acknowledgements.
 
     The result is empty if the relay does not answer.
@@ -43,7 +43,7 @@ def traffic_of(relay: ToxiproxyServer) -> dict[int, int]:
     sent: Counter[int] = Counter()
     with suppress(ToxiproxyError):
         for (name, labels), count in relay.metrics().items():
-            if name == RECEIVED:
+            if name == RECEIVED_METRIC:
                 label = dict(labels)
                 dialling, _, dialled = label["proxy"].partition("-")
                 sent[int(dialling if label["direction"] == "upstream" else dialled)] += int(count)
@@ -73,11 +73,11 @@ class LinkFaults:
         """Give every link the latency, jitter and loss that it has while no fault is in force."""
         pairs = [(a, b) for a in range(cluster.nodes) for b in range(cluster.nodes) if a != b]
         shaped = [pair for pair in pairs if is_shaped(cluster, *pair)]
-        self._add([one for pair in shaped for one in placed(NETWORK, ordinary_link(cluster, *pair))])
+        self._add([one for pair in shaped for one in toxics_by_proxy(NETWORK, ordinary_link(cluster, *pair))])
 
     def apply(self, name: str, fault: Cut | Link) -> int:
         """Put a fault on its links.  Return the number of toxics, after the relay has confirmed them."""
-        toxics = placed(name, fault)
+        toxics = toxics_by_proxy(name, fault)
         self._add(toxics)
         return len(toxics)
 
@@ -91,7 +91,7 @@ class LinkFaults:
 
     def lift(self, name: str, fault: Cut | Link) -> None:
         """Remove a fault from its links, and wait until the relay has confirmed this."""
-        self._remove([(proxy, toxic.name) for proxy, toxic in placed(name, fault)])
+        self._remove([(proxy, toxic.name) for proxy, toxic in toxics_by_proxy(name, fault)])
 
 
 def streams_from(node: int, nodes: int) -> list[tuple[str, str]]:
@@ -101,7 +101,7 @@ def streams_from(node: int, nodes: int) -> list[tuple[str, str]]:
     return [*((proxy_name(node, peer), "upstream") for peer in peers), *dialled]
 
 
-def placed(name: str, fault: Cut | Link) -> list[tuple[str, Toxic]]:
+def toxics_by_proxy(name: str, fault: Cut | Link) -> list[tuple[str, Toxic]]:
     """Return (proxy, toxic) for each toxic of the fault called `name`."""
     return [(proxy_name(*link), toxic) for link in fault.links for toxic in toxics_of(name, fault)]
 

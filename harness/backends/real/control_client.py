@@ -18,8 +18,15 @@ from checkers import client_errors
 from checkers.words import clip
 from faults.kinds import signer
 from harness.backends.backend import Answer, Op
-from harness.backends.real.answers import ContractBroken, NoAnswer, answer_to, is_custom, read_answer, said_on
-from harness.backends.real.shortage import lack_behind
+from harness.backends.real.answers import (
+    ContractBroken,
+    NoAnswer,
+    is_custom,
+    parse_answer,
+    prefix_errors_with,
+    read_answer,
+)
+from harness.backends.real.shortage import shortage_behind
 from harness.subjects import decisions
 from harness.support.errors import RunBroken
 
@@ -27,16 +34,16 @@ TIMEOUT_S = 20.0
 # Shorter than the time-out of an operation: the address of a killed container answers nothing at all, and a request
 # that found no connection was certainly not carried out.
 CONNECT_TIMEOUT_S = 0.5
-CONNECTIONS_A_NODE_MAX = 64
-DEFINITE = (400, 401, 404, 405, 408, 409, 413, 415, 501, 503)
+CONNECTIONS_PER_NODE_MAX = 64
+DEFINITE_FAILURES = (400, 401, 404, 405, 408, 409, 413, 415, 501, 503)
 
 
-class Control:
+class ControlClient:
     """Sends requests to every node of one run.  Make it inside the running event loop, and `close` it."""
 
     def __init__(self) -> None:
         self._session = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(limit=0, limit_per_host=CONNECTIONS_A_NODE_MAX),
+            connector=aiohttp.TCPConnector(limit=0, limit_per_host=CONNECTIONS_PER_NODE_MAX),
             timeout=aiohttp.ClientTimeout(total=TIMEOUT_S),
             trust_env=False,
             auto_decompress=False,  # a short answer could unpack to a long one
@@ -52,15 +59,15 @@ class Control:
 
         Raises RunBroken if this machine has run out of something that a request needs.
         """
-        method, path, query, body = request_for(ask)
+        method, path, query, body = build_request(ask)
         try:
             status, told = await self.exchange(method, f"http://{node}{path}", token, query, body)
-            with said_on(f"{method} {path}"):
-                return answer_for(ask, status, told)
+            with prefix_errors_with(f"{method} {path}"):
+                return parse_response(ask, status, told)
         except ContractBroken as error:
             return Answer("info", error=str(error), breaks_contract=True)
         except aiohttp.ClientConnectorError as error:
-            lacking = lack_behind(error.os_error)
+            lacking = shortage_behind(error.os_error)
             if lacking is not None:  # this machine failed, not the node
                 raise RunBroken(lacking) from None
             return Answer("fail", error="connection refused")
@@ -99,7 +106,7 @@ class Control:
             raise NoAnswer(f"{node}/clock: {type(error).__name__} {error}".strip()) from None
         raise NoAnswer(f"{node}/clock: status {status}, {reprlib.repr(told)}")
 
-    async def lie(self, node: str, token: str, fault: str, strategy: str | None, timeout_s: float) -> int:
+    async def set_strategy(self, node: str, token: str, fault: str, strategy: str | None, timeout_s: float) -> int:
         """Make a Byzantine node follow a strategy for `fault`; None ends this.
 
         Return how often it has lied for `fault`; 0 when the strategy begins.  Raises NoAnswer.
@@ -135,7 +142,7 @@ class Control:
             method, url, params=query, data=body, headers=headers, timeout=timeout, allow_redirects=False
         ) as response:
             try:
-                with said_on(f"{method} {response.url.raw_path}"):
+                with prefix_errors_with(f"{method} {response.url.raw_path}"):
                     return response.status, await read_answer(response)
             except ContractBroken:
                 if response.status == 200:
@@ -143,17 +150,17 @@ class Control:
                 return response.status, None
 
 
-def answer_for(ask: Op, status: int, told: Any) -> Answer:
+def parse_response(ask: Op, status: int, told: Any) -> Answer:
     """Return the answer for a response with the JSON `told`.  Raises ContractBroken."""
     if status == 200:
-        return answer_to(ask, told)
+        return parse_answer(ask, told)
     if status == 404 and ask.action == "certificate":
         return Answer("ok")  # a valid answer: the node has no such certificate
     said = told.get("error") if isinstance(told, dict) else None
-    return Answer("fail" if status in DEFINITE else "info", error=clip(str(said or f"status {status}"), 500))
+    return Answer("fail" if status in DEFINITE_FAILURES else "info", error=clip(str(said or f"status {status}"), 500))
 
 
-def request_for(ask: Op) -> tuple[str, str, dict[str, str], bytes | None]:
+def build_request(ask: Op) -> tuple[str, str, dict[str, str], bytes | None]:
     """Return the method, the path, the query and the body."""
     if ask.action == signer.ACTION:
         return "POST", "/lie", {}, msgspec.json.encode(ask.value)

@@ -15,24 +15,24 @@ from msgspec.structs import replace
 from nacl.signing import SigningKey
 
 from harness.backends.backend import Answer, Op
-from harness.backends.real.configuration import NodeFiles, make_node_files, write_clock, write_configuration
-from harness.backends.real.control import Control
-from harness.backends.real.hosts import ASK_SECONDS, NodeControl
+from harness.backends.real.configuration import NodeCredentials, make_credentials, write_clock, write_configuration
+from harness.backends.real.control_client import ControlClient
+from harness.backends.real.hosts import REQUEST_TIMEOUT_S, NodeControl
 from harness.backends.real.machines import Machines
-from harness.backends.real.wiring import Relay
+from harness.backends.real.relay_network import RelayNetwork
 from harness.plan.plan import strategy_seats
 
 
-class Keys(NamedTuple):
+class ClusterKeys(NamedTuple):
     """All that tells one cluster from another."""
 
     network: str
     authority: SigningKey
-    nodes: list[NodeFiles]
+    nodes: list[NodeCredentials]
 
 
-def make_keys(nodes: int) -> Keys:
-    return Keys(f"run-{secrets.token_hex(8)}", SigningKey.generate(), [make_node_files() for _ in range(nodes)])
+def make_keys(nodes: int) -> ClusterKeys:
+    return ClusterKeys(f"run-{secrets.token_hex(8)}", SigningKey.generate(), [make_credentials() for _ in range(nodes)])
 
 
 class Impostor(Enum):
@@ -45,11 +45,11 @@ class Impostor(Enum):
 class ContractControl(NodeControl):
     """A subclass puts the files on its kind of machine, and starts the program there."""
 
-    def __init__(self, machines: Machines, relay: Relay) -> None:
+    def __init__(self, machines: Machines, relay: RelayNetwork) -> None:
         self._machines, self._relay, self._cluster = machines, relay, machines.plan.cluster
-        self._liars = strategy_seats(machines.plan)
+        self._byzantine = strategy_seats(machines.plan)
         self._keys, self._foreign_keys = make_keys(self._cluster.nodes), make_keys(self._cluster.nodes)
-        self._http: Control | None = None
+        self._http: ControlClient | None = None
         self.network_name = self._keys.network
         self.collector = ""
         """The URL to which nodes export their telemetry.  It is set before `start`."""
@@ -83,11 +83,11 @@ class ContractControl(NodeControl):
         # The agent id of a class stands for its address, so a stranger has the member's, but its own name.
         by_name = self._machines.subjects[instance].kind.hosted
         files = list(self._keys.nodes if by_name else keys.nodes)
-        files[node] = NodeFiles(files[node].agent, files[node].seed, self._token(instance))
+        files[node] = NodeCredentials(files[node].agent, files[node].seed, self._token(instance))
         if seat != instance and not is_stranger:
             wrong = self._foreign_keys.nodes[node]
             name = wrong.agent if self.impostors[node] is Impostor.OWN_NAME else files[node].agent
-            files[node] = NodeFiles(name, wrong.seed, files[node].token)
+            files[node] = NodeCredentials(name, wrong.seed, files[node].token)
         direct = {peer: self._relay.listen(peer) for peer in range(self._cluster.nodes) if peer != node}
         cluster = self._cluster
         if cluster.seeds and seat != instance:  # a stranger at the only seed's address would dial no member
@@ -110,30 +110,32 @@ class ContractControl(NodeControl):
         )
 
     @property
-    def http(self) -> Control:
-        self._http = self._http or Control()  # it needs the running event loop
+    def http(self) -> ControlClient:
+        self._http = self._http or ControlClient()  # it needs the running event loop
         return self._http
 
     async def invoke(self, instance: int, op: Op) -> Answer:
         return await self.http.ask(*self.address(instance), op)
 
-    async def get(self, instance: int, path: str, timeout_s: float = ASK_SECONDS, **query: str) -> Any:
+    async def get(self, instance: int, path: str, timeout_s: float = REQUEST_TIMEOUT_S, **query: str) -> Any:
         return await self.http.get(*self.address(instance), path, timeout_s, **query)
 
-    async def status(self, instance: int, timeout_s: float = ASK_SECONDS) -> Any:
+    async def status(self, instance: int, timeout_s: float = REQUEST_TIMEOUT_S) -> Any:
         return await self.get(instance, "/status", timeout_s)
 
     async def leave(self, node: int) -> None:
-        await self.http.post(*self.address(node), "/leave", ASK_SECONDS)
+        await self.http.post(*self.address(node), "/leave", REQUEST_TIMEOUT_S)
 
     async def set_clock(self, node: int, offset_ns: int) -> None:
-        await self.http.set_clock(*self.address(node), offset_ns, ASK_SECONDS)
+        await self.http.set_clock(*self.address(node), offset_ns, REQUEST_TIMEOUT_S)
 
     async def preset_clock(self, node: int, offset_ns: int) -> None:
         await asyncio.to_thread(self._put, node, partial(write_clock, offset_ns=offset_ns))
 
-    async def lie(self, node: int, fault: str, strategy: str | None, timeout_s: float = ASK_SECONDS) -> int:
-        return await self.http.lie(*self.address(node), fault, strategy, timeout_s)
+    async def set_strategy(
+        self, node: int, fault: str, strategy: str | None, timeout_s: float = REQUEST_TIMEOUT_S
+    ) -> int:
+        return await self.http.set_strategy(*self.address(node), fault, strategy, timeout_s)
 
     async def stop(self) -> None:
         http, self._http = self._http, None

@@ -8,18 +8,18 @@ from contextlib import suppress
 from faults.fault import Proof
 from faults.kinds.small_frames import SmallFrames
 from harness.backends.real.answers import NoAnswer
-from harness.backends.real.handler import Handler, Means
+from harness.backends.real.handler import Handler, HandlerContext
 from harness.plan.plan import link_limit
 from harness.support.errors import HostError
 
-LOOK_EVERY_S = 0.5
+POLL_INTERVAL_S = 0.5
 
 
 class OnSmallFrames(Handler):
     """Collects the counts at intervals, because they end with a node's process."""
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
+    def __init__(self, context: HandlerContext) -> None:
+        super().__init__(context)
         self._counts: dict[str, dict[str, int]] = {}  # by `Machines.life`
 
     async def inject(self, name: str, fault: SmallFrames) -> Proof:
@@ -31,21 +31,21 @@ class OnSmallFrames(Handler):
 
     async def _watch(self) -> None:
         while True:
-            await asyncio.sleep(LOOK_EVERY_S)
-            await self._look()
+            await asyncio.sleep(POLL_INTERVAL_S)
+            await self._poll()
 
-    async def _look(self) -> None:
+    async def _poll(self) -> None:
         for node in range(self.run.plan.cluster.nodes):
-            if not self.states.stopped(node):
+            if not self.states.is_stopped(node):
                 life = self.machines.life(node)
                 with suppress(NoAnswer, KeyError):
                     self._counts[life] = (await self.control.status(node))["frames"]
 
     async def lift(self, name: str, fault: SmallFrames) -> Proof:
-        await self.take_back(name, fault)
-        await self._look()
+        await self.clean_up(name, fault)
+        await self._poll()
         measured, dropped = (sum(counts[key] for counts in self._counts.values()) for key in ("measured", "dropped"))
         return {"bites": measured, "dropped": dropped}
 
-    async def take_back(self, name: str, fault: SmallFrames) -> None:
+    async def clean_up(self, name: str, fault: SmallFrames) -> None:
         await self._cancel(name)

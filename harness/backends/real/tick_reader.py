@@ -12,36 +12,74 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
+from hashlib import blake2b
+from statistics import median
+from time import perf_counter_ns
 from typing import Annotated, Any
 
 import msgspec
 from msgspec import Meta
+from nacl.bindings import crypto_sign, crypto_sign_open, crypto_sign_seed_keypair
 
 from harness.backends.real.answers import ContractBroken, Count, NoAnswer
-from harness.backends.real.floors import Floors
+from harness.support.system import usable_cores
 
-SECONDS = 5.0
-LAST_SECONDS = 0.3
+TICKS_TIMEOUT_S = 5.0
+FINAL_READ_TIMEOUT_S = 0.3
 HISTOGRAM_CHARS_MAX, PHASES_MAX, NAME_CHARS_MAX = 1 << 16, 100, 200
-RULE = '"phases" has a "count" and a "histogram" (HdrHistogram V2, at most 64 KiB) for each phase'
+TICKS_RULE = '"phases" has a "count" and a "histogram" (HdrHistogram V2, at most 64 KiB) for each phase'
+FLOOR_INTERVAL_S = 0.05
+FLOOR_MESSAGE = bytes(200)
 
 
-class ToldPhase(msgspec.Struct, frozen=True):
+class PhaseTicks(msgspec.Struct, frozen=True):
     """One phase in the answer to GET /ticks."""
 
     count: Count
     histogram: Annotated[str, Meta(max_length=HISTOGRAM_CHARS_MAX)]
 
 
-class ToldTicks(msgspec.Struct, frozen=True, omit_defaults=True):
+class TicksResponse(msgspec.Struct, frozen=True, omit_defaults=True):
     """The answer to GET /ticks, as docs/reference/node-contract.md describes it.  `tick_samples` adds `other_names`."""
 
     tick_ns: Count
-    phases: Annotated[dict[str, ToldPhase], Meta(max_length=PHASES_MAX)]
+    phases: Annotated[dict[str, PhaseTicks], Meta(max_length=PHASES_MAX)]
     other_names: Annotated[tuple[str, ...], Meta(max_length=PHASES_MAX)] = ()
 
 
-class Looks:
+class Floors:
+    """Measures during one run how long a signature check, a hash and a dictionary update take on this machine."""
+
+    def __init__(self) -> None:
+        public, secret = crypto_sign_seed_keypair(bytes(32))
+        signed = crypto_sign(FLOOR_MESSAGE, secret)
+        table = dict.fromkeys(range(1000), 0)
+        self._works: dict[str, Callable[[], object]] = {
+            "verify_ns": lambda: crypto_sign_open(signed, public),
+            "hash_ns": lambda: blake2b(FLOOR_MESSAGE, digest_size=32, key=b"floor").digest(),
+            "update_ns": lambda: table.update({500: 1}),
+        }
+        self._taken: dict[str, list[int]] = {name: [] for name in self._works}
+
+    async def keep_measuring(self) -> None:
+        """Measure at intervals, until cancelled."""
+        while True:
+            self.measure()
+            await asyncio.sleep(FLOOR_INTERVAL_S)
+
+    def measure(self) -> None:
+        """Time one signature check, one hash and one dictionary update."""
+        for name, work in self._works.items():
+            start = perf_counter_ns()
+            work()
+            self._taken[name].append(perf_counter_ns() - start)
+
+    def told(self) -> dict[str, int | float]:
+        """Return the data of the event `floors`: the number of cores, and the median times so far."""
+        return {"cores": usable_cores(), **{name: median(taken) for name, taken in self._taken.items()}}
+
+
+class TickReader:
     """Reads and records the ticks of nodes: how long the phases of their work took.
 
     `ticks_of` fetches those of a node.  `tell` records an event of a node.  `breaks_contract` records a violation
@@ -84,7 +122,7 @@ class Looks:
     async def last_look(self, node: int) -> None:
         """Read the ticks of a node that is about to be killed.  This may take only LAST_SECONDS."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(LAST_SECONDS):
+            async with asyncio.timeout(FINAL_READ_TIMEOUT_S):
                 await self._look_at(node)
 
     async def _look_at(self, node: int) -> None:
@@ -94,9 +132,9 @@ class Looks:
         """
         async with self._one_at_a_time[node]:
             try:
-                told = msgspec.convert(await self._ticks_of(node), ToldTicks)
+                told = msgspec.convert(await self._ticks_of(node), TicksResponse)
             except msgspec.ValidationError as error:
-                self._breaks_contract(node, f"GET /ticks: {error}, and the contract says: {RULE}")
+                self._breaks_contract(node, f"GET /ticks: {error}, and the contract says: {TICKS_RULE}")
             except ContractBroken as error:
                 self._breaks_contract(node, str(error))
             except NoAnswer:

@@ -13,7 +13,7 @@ from harness.backends.undone import LostContent, LostName, Undone, path_text
 from harness.support import confined
 
 
-def sizes_in(directory: Path | None) -> dict[str, int]:
+def file_sizes(directory: Path | None) -> dict[str, int]:
     """Return the size of each regular file.  There are none if the directory is out of reach."""
     if directory is None:
         return {}
@@ -24,7 +24,7 @@ def sizes_in(directory: Path | None) -> dict[str, int]:
     return {path_text(path): status.st_size for path, status in entries.items() if stat.S_ISREG(status.st_mode)}
 
 
-def emptied(before: dict[str, int], after: dict[str, int]) -> list[str]:
+def emptied_paths(before: dict[str, int], after: dict[str, int]) -> list[str]:
     return [path for path, size in after.items() if size == 0 and before.get(path)]
 
 

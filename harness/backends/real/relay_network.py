@@ -18,16 +18,16 @@ from faults.toxics import toxics_of
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
 from harness.backends.real.hosts import Network, Sides, Traffic, proxy_name
 from harness.backends.real.interference import Edge
-from harness.backends.real.links import NETWORK, LinkFaults, is_shaped, streams_from, traffic_of
 from harness.backends.real.machines import Machines
+from harness.backends.real.relay_toxics import NETWORK, LinkFaults, bytes_sent_by_node, is_shaped, streams_from
 from harness.plan.network import ordinary_link
 from harness.support.errors import HostError
 
-FORWARDED = "toxiproxy_proxy_sent_bytes_total"
+FORWARDED_METRIC = "toxiproxy_proxy_sent_bytes_total"
 TWINS = "(twins)"
 
 
-def reached(source: int, target: int, sides: Sides, nodes: int) -> int | None:
+def reached_instance(source: int, target: int, sides: Sides, nodes: int) -> int | None:
     """Return the instance that `source` reaches when it dials node `target`, or None.  Twin n is `nodes` + n."""
     if source >= nodes:
         if target in sides:
@@ -38,7 +38,7 @@ def reached(source: int, target: int, sides: Sides, nodes: int) -> int | None:
     return nodes + target if source in sides.get(target, ()) else target
 
 
-class Relay(Network):
+class RelayNetwork(Network):
     """A subclass gives the addresses, and starts the relay's server.  Methods raise ToxiproxyError."""
 
     def __init__(self, machines: Machines) -> None:
@@ -113,7 +113,7 @@ class Relay(Network):
                 server.add_toxics([(proxy["name"], toxic) for toxic in toxics])
 
     def route(self, sides: Sides) -> None:
-        targets = {link: reached(*link, sides, self._cluster.nodes) for link in self._upstreams}
+        targets = {link: reached_instance(*link, sides, self._cluster.nodes) for link in self._upstreams}
         cut = {link for link, instance in targets.items() if instance is None}
         if closed := tuple(sorted(cut - self._cut)):
             self.apply(TWINS, Cut(links=closed))
@@ -132,12 +132,12 @@ class Relay(Network):
         counts = {"upstream": 0, "downstream": 0}
         for (name, labels), count in metrics.items():
             label = dict(labels)
-            if name == FORWARDED and label["proxy"] in proxies:
+            if name == FORWARDED_METRIC and label["proxy"] in proxies:
                 counts[label["direction"]] += int(count)
         return Traffic(sent=counts["upstream"], answered=counts["downstream"])
 
     async def stop(self) -> None:
         server, self._server = self._server, None
         if server is not None:
-            sent = sorted((await asyncio.to_thread(traffic_of, server)).items())
+            sent = sorted((await asyncio.to_thread(bytes_sent_by_node, server)).items())
             self.counts = [(node, "traffic", {"bytes": count}) for node, count in sent if node < self._cluster.nodes]

@@ -31,12 +31,12 @@ from faults.kinds.link import SHARE_SEEN, Link
 from faults.toxiproxy import ToxiproxyServer
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.interference import Edge, Interference
-from harness.backends.real.links import placed
+from harness.backends.real.relay_toxics import toxics_by_proxy
 
-EFFECTS = "relay_udp_effects_total"
-SETTLE_SECONDS = 1.0
-LOOK_EVERY_S = 0.2
-EARLY_LOOKS, EARLY_LOOK_EVERY_S = 4, 0.5
+EFFECTS_METRIC = "relay_udp_effects_total"
+CONNECT_WAIT_S = 1.0
+POLL_INTERVAL_S = 0.2
+BASELINE_POLLS, BASELINE_POLL_INTERVAL_S = 4, 0.5
 REDIAL_NS = 1_000_000_000
 """A link needs this long to carry data again after another fault has blocked it."""
 IN_FLIGHT_NS = 500_000_000
@@ -70,7 +70,7 @@ class CountedProof:
 
     def __init__(self, relay: ToxiproxyServer, name: str, fault: Cut | Link) -> None:
         self._relay = relay
-        self._toxics = {(proxy, toxic.name) for proxy, toxic in placed(name, fault)}
+        self._toxics = {(proxy, toxic.name) for proxy, toxic in toxics_by_proxy(name, fault)}
 
     async def begin(self) -> None:
         """Do nothing, because the counters of new toxics begin at 0."""
@@ -83,7 +83,7 @@ class CountedProof:
         counts: Counter[str] = Counter()
         for (name, labels), times in (await asyncio.to_thread(self._relay.metrics)).items():
             label = dict(labels)
-            if name == EFFECTS and (label["proxy"], label["toxic"]) in self._toxics and times:
+            if name == EFFECTS_METRIC and (label["proxy"], label["toxic"]) in self._toxics and times:
                 counts[label["effect"]] += int(times)
         return {"bites": sum(counts.values()), **{effect: counts[effect] for effect in sorted(counts)}}
 
@@ -130,7 +130,7 @@ class ObservedProof:
 
     async def begin(self) -> None:
         """Observe every link without the fault.  Wait a little for links that are still being dialled."""
-        until = time.monotonic() + SETTLE_SECONDS
+        until = time.monotonic() + CONNECT_WAIT_S
         while True:
             self._begun_ns = time.monotonic_ns()
             self._before = await self._links()
@@ -151,8 +151,8 @@ class ObservedProof:
         A node may be busy at the moment when the fault begins.  If that round trip were the only one known, the added
         latency would seem to be no growth.
         """
-        for _ in range(EARLY_LOOKS):
-            await asyncio.sleep(EARLY_LOOK_EVERY_S)
+        for _ in range(BASELINE_POLLS):
+            await asyncio.sleep(BASELINE_POLL_INTERVAL_S)
             self._note_round_trips(await self._links())
 
     def _note_round_trips(self, reports: dict[Edge, dict[str, Any]]) -> None:
@@ -169,7 +169,7 @@ class ObservedProof:
     async def watch(self) -> None:
         self.note_in_force()
         while True:
-            await asyncio.sleep(LOOK_EVERY_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
             await self._look()
 
     async def evidence(self) -> Proof:

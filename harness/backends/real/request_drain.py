@@ -16,11 +16,11 @@ from harness.plan.claim import wiped_by
 from harness.plan.plan import Plan, nodes_under
 from harness.subjects.subject import Subject
 
-FINISH_SECONDS = 0.5
+DRAIN_TIMEOUT_S = 0.5
 """A stable write without a quorum takes longer, but its commit is reported by then."""
 
 
-class LastRequests:
+class RequestDrain:
     def __init__(self, plan: Plan, subject: Subject) -> None:
         self._forgetful: set[int] = set()
         if "events" in subject.offers:
@@ -40,4 +40,4 @@ class LastRequests:
             return
         self.closed.add(node)
         if self._in_flight[node]:
-            await asyncio.wait(self._in_flight[node], timeout=FINISH_SECONDS)
+            await asyncio.wait(self._in_flight[node], timeout=DRAIN_TIMEOUT_S)
