@@ -551,7 +551,7 @@ NAMES = {
     },
     "harness.run.where": {
         "SIMULATOR": "harness.run.fit",
-        "Where": "harness.run.fit",
+        "Where": "harness.fit.fit:RunTarget",
         "needs": "harness.fit.obstacles:campaign_obstacles",
         "possible": "harness.fit.obstacles:runnable_campaigns",
     },
@@ -571,6 +571,7 @@ NAMES = {
         "schedule_lines": "harness.explain.schedule",
     },
     "harness.search.sweep": {
+        "Where": "harness.fit.fit:RunTarget",
         "failure_of": "harness.search.results",
         "FIGURES": "harness.run.measured",
         **dict.fromkeys(("run_batch", "run_seed"), "harness.search.seed"),

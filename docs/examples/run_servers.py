@@ -20,7 +20,7 @@ import msgspec
 import knhk
 from harness.backends.containers.runner.engines import why_no_runner
 from harness.backends.lookups import search_path
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.subjects.subject import read_subject
 
@@ -92,7 +92,7 @@ def campaign_of(name: str, run: Run) -> str:
 
 def run_here(name: str, run: Run, seed: int) -> Seen:
     subject = HERE / name / run.subject
-    if run.needs and (reason := fault_support(Where("local", read_subject(subject)))[run.needs]):
+    if run.needs and (reason := fault_support(RunTarget("local", read_subject(subject)))[run.needs]):
         raise fetch.Unavailable(reason)
     if run.build:
         fetch.build_image(HERE / name / run.build, search_path())

@@ -8,7 +8,7 @@ from typing import Any
 from checkers.checker import Checker
 from checkers.linear.model import Model
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, Transport, campaign_from, read_campaign
 from harness.plan.plan import Plan
@@ -101,17 +101,17 @@ def shrink(run: Result | PathLike, *, seconds: float = BUDGET_S) -> Result | Non
     return None if found is None else found.outcome
 
 
-def where_in_project(subject: PathLike | None, backend: str | None, transport: Transport | None) -> Where:
+def where_in_project(subject: PathLike | None, backend: str | None, transport: Transport | None) -> RunTarget:
     project, file = find_project(), Path(subject) if subject else None
     return where_to(backend or project.backend(file), file or project.subject, transport)
 
 
-def require_possible(plan: Plan, where: Where) -> None:
+def require_possible(plan: Plan, where: RunTarget) -> None:
     if reasons := plan_obstacles(plan, where.backend, where.subject):
         raise Unsupported("; ".join(reasons))
 
 
-def _execute(plan: Plan, where: Where, store: PathLike | None) -> Result:
+def _execute(plan: Plan, where: RunTarget, store: PathLike | None) -> Result:
     keep_real_time()
     require_possible(plan, where)
     directory = RunDirectory.in_store(Path(store or find_project().store), plan.campaign, plan.seed)

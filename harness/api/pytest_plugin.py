@@ -33,7 +33,7 @@ from harness.backends.registry import BACKENDS, has_virtual_time, refusal, where
 from harness.embedded_mesh import places as embedded
 from harness.explain import summary
 from harness.explain.render import outcome_line
-from harness.fit.fit import Where, plan_for, transports_for
+from harness.fit.fit import RunTarget, plan_for, transports_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import AcceptedBug, Ledger
@@ -195,7 +195,7 @@ def check_options(config: pytest.Config) -> None:
         )
 
 
-def where_of_options(config: pytest.Config, transport: str | None = None, *, path: Path | None = None) -> Where:
+def where_of_options(config: pytest.Config, transport: str | None = None, *, path: Path | None = None) -> RunTarget:
     """Return where to run the file `path`, from the options, the plan to replay or its project.  Raises BadInput."""
     backend, subject, replay = (config.getoption(f"--knhk-{name}") for name in ("backend", "subject", "replay"))
     file = Path(subject) if subject else None
@@ -205,7 +205,7 @@ def where_of_options(config: pytest.Config, transport: str | None = None, *, pat
     return where_to(backend or project.backend(file), file or project.subject, transport)
 
 
-def _where_of_campaign(path: Path, config: pytest.Config, transport: str | None = None) -> Where:
+def _where_of_campaign(path: Path, config: pytest.Config, transport: str | None = None) -> RunTarget:
     """Raises BadInput."""
     if embedded.is_embedded(path):
         return where_to(config.getoption("--knhk-backend") or embedded.backend_of(path), embedded.SUBJECT)
@@ -220,7 +220,7 @@ def store_of(config: pytest.Config, path: Path | None = None) -> Path:
     return Path(named) if project.root == project_of(config).root else config.invocation_params.dir / named
 
 
-def require_backend(config: pytest.Config, where: Where, *, is_optional: bool = False) -> None:
+def require_backend(config: pytest.Config, where: RunTarget, *, is_optional: bool = False) -> None:
     """Fail the test if its backend is missing.  If the backend is optional, or with --knhk-allow-skips, skip it."""
     if problem := BACKENDS[where.backend].setup_obstacle(where.subject):
         if is_optional or config.getoption("--knhk-allow-skips"):
@@ -449,7 +449,7 @@ class CorpusItem(_Item):
 
     known_bug = True
 
-    def where(self) -> Where:
+    def where(self) -> RunTarget:
         entry = read_entry(self.path)
         if self.config.getoption("--knhk-subject"):
             return where_to(entry.backend, where_of_options(self.config).subject.file)

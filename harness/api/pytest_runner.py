@@ -19,7 +19,7 @@ import pytest
 from harness.api.pytest_plugin import CorpusItem, store_of, where_of_options
 from harness.api.pytest_projects import project_of
 from harness.backends.containers.runner.need import needs_runner
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.support.errors import BadInput, HostError
 from harness.support.output import plain_lines
 
@@ -55,7 +55,7 @@ def run_if_needed(item: pytest.Item, next_item: pytest.Item | None, *, variable:
     return True
 
 
-def _run_inside(item: pytest.Item, where: Where, variable: str) -> list[pytest.TestReport]:
+def _run_inside(item: pytest.Item, where: RunTarget, variable: str) -> list[pytest.TestReport]:
     """Raises HostError if the test has not come to its end."""
     from harness.backends.containers.compose.program import build_for
     from harness.backends.containers.runner.files import files_of

@@ -24,7 +24,7 @@ from harness.api.campaigns import require_possible
 from harness.fit.checks.claims import with_claims, with_invariants, with_membership
 from harness.fit.checks.decisions import with_decisions
 from harness.fit.checks.promises import with_protocol_checks, within_promises
-from harness.fit.fit import Where, with_last_writes
+from harness.fit.fit import RunTarget, with_last_writes
 from harness.plan.campaign import Campaign, Load, WorkloadSpec, workload_table
 from harness.plan.check import check_nodes, check_object
 from harness.plan.claim import check_claim
@@ -64,7 +64,7 @@ READY_UNDER_FAULTS_NS = 3 * SECOND
 class Script:
     """`runner` has a plan without objects and operations.  Its faults are those that hold from the beginning."""
 
-    def __init__(self, campaign: Campaign, runner: Runner, where: Where) -> None:
+    def __init__(self, campaign: Campaign, runner: Runner, where: RunTarget) -> None:
         self.directories = [*where.subject.python_path, *campaign.python_path]
         self._campaign = campaign
         self._runner = runner

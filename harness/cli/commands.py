@@ -26,7 +26,7 @@ from harness.explain.maelstrom_words import claim_text, words_of_run
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
 from harness.explain.summary import run_record
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles, would_run_if_fitted
 from harness.outcome.evidence import broken_claims, facts_of_plan
 from harness.outcome.needed_claims import give_up_lines
@@ -71,7 +71,7 @@ from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadIn
 from harness.support.output import json_output, record, say
 
 
-def run(path: Path, *, seed: int, where: Where, store: Path, verbose: bool = False) -> int:
+def run(path: Path, *, seed: int, where: RunTarget, store: Path, verbose: bool = False) -> int:
     """Run a campaign, store the run, and print the verdict."""
     path = find_project().campaign_file(path)
     campaign = read_campaign(path)
@@ -92,7 +92,7 @@ def run(path: Path, *, seed: int, where: Where, store: Path, verbose: bool = Fal
     return exit_code(outcome)
 
 
-def _explain_failure(outcome: Result, where: Where) -> Smallest | None:
+def _explain_failure(outcome: Result, where: RunTarget) -> Smallest | None:
     say("")
     anomalies = failing_anomalies(outcome.verdict)
     found = find_smallest(outcome.plan, anomalies, where=where, beside=outcome.path, budget_s=AT_ONCE_S)
@@ -155,7 +155,7 @@ def shrink(path: Path, *, budget_s: float, longest_s: float | None = 0.0, as_jso
     return EXIT_UNKNOWN
 
 
-def _passes_now(plan: Plan, anomalies: Sequence[str], where: Where) -> bool:
+def _passes_now(plan: Plan, anomalies: Sequence[str], where: RunTarget) -> bool:
     """Only an unmodified program is so slow that the user would wait long for a search that finds nothing."""
     if not (has_virtual_time(where.backend) and where.subject.kind.unmodified):
         return False
@@ -165,7 +165,7 @@ def _passes_now(plan: Plan, anomalies: Sequence[str], where: Where) -> bool:
     return set(anomalies).isdisjoint(failing_anomalies(outcome.verdict))
 
 
-def _why_not_shrunk(plan: Plan, anomalies: Sequence[str], where: Where) -> list[str]:
+def _why_not_shrunk(plan: Plan, anomalies: Sequence[str], where: RunTarget) -> list[str]:
     if all(name.partition("/")[2] in plan.expect.allowed for name in anomalies):
         return ["nothing to shrink: the campaign expects each anomaly of this run"]
     if has_virtual_time(where.backend):

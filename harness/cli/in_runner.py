@@ -14,7 +14,7 @@ from harness.support.places import HARNESS
 from harness.support.runner_directories import abandoned_directories
 
 if TYPE_CHECKING:
-    from harness.fit.fit import Where
+    from harness.fit.fit import RunTarget
 
 OF_A_SUBJECT = ("run", "sweep", "list", "check-subject", "campaigns", "nightly")
 OF_A_STORED_RUN = ("replay", "shrink", "keep")
@@ -39,7 +39,7 @@ def run_if_needed(options: argparse.Namespace, arguments: Sequence[str]) -> int 
     return _run_inside(options, arguments, where) if needs_runner(where.backend, where.subject) else None
 
 
-def _run_inside(options: argparse.Namespace, arguments: Sequence[str], where: Where) -> int:
+def _run_inside(options: argparse.Namespace, arguments: Sequence[str], where: RunTarget) -> int:
     from harness.backends.containers.compose.program import build_for
     from harness.backends.containers.runner.files import files_of
     from harness.backends.containers.runner.launch import run_in_runner
@@ -63,7 +63,7 @@ def _commit_for_runner(options: argparse.Namespace) -> dict[str, str]:
     return {HANDED_OVER: msgspec.json.encode(commit).decode()}
 
 
-def where_of(options: argparse.Namespace) -> Where:
+def where_of(options: argparse.Namespace) -> RunTarget:
     """Return the subject of a command, and its backend.  Of several backends, return the one with containers."""
     from harness.report.stored import run_to_keep
     from harness.run.target import read_replay, where_to

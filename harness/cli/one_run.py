@@ -15,7 +15,7 @@ from harness.explain.render import failing_anomalies, fitted_lines, outcome_line
 from harness.explain.schedule import size
 from harness.explain.summary import run_record, summary_lines, tested_lines
 from harness.explain.ticks_table import print_ticks
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
@@ -28,7 +28,7 @@ from harness.support.output import record, say
 from harness.support.progress import share_of
 
 
-def is_skipped(plan: Plan, where: Where) -> bool:
+def is_skipped(plan: Plan, where: RunTarget) -> bool:
     """Return whether the plan cannot run there, and print the reasons."""
     needed = plan_obstacles(plan, where.backend, where.subject)
     if needed:
@@ -38,7 +38,7 @@ def is_skipped(plan: Plan, where: Where) -> bool:
     return bool(needed)
 
 
-def run_in_store(plan: Plan, where: Where, store: Path, *, repeat: bool = True) -> Result:
+def run_in_store(plan: Plan, where: RunTarget, store: Path, *, repeat: bool = True) -> Result:
     directory = RunDirectory.in_store(store, plan.campaign, plan.seed)
     with share_of(plan.campaign) as tell:
         return execute(

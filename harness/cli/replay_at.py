@@ -12,7 +12,7 @@ from checkers.history import Complete, Event, History, Invoke
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.view import AFTER_POWER_LOSS, AS_IT_IS, Look, NodeView, View
 from harness.explain.view_words import THREADS, seconds, threads_text, view_lines
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import Plan
 from harness.run.records.store import HISTORY, PLAN, find, safe_name, stamp
@@ -74,7 +74,7 @@ def time_ns(text: str) -> int:
     return int(Decimal(found[1]) * UNITS_NS[found[2]])
 
 
-def _stop(plan: Plan, where: Where, at_ns: int, folder: Path) -> tuple[History, View]:
+def _stop(plan: Plan, where: RunTarget, at_ns: int, folder: Path) -> tuple[History, View]:
     before_load_ns = set_up_ns(plan, where) if at_ns < 0 else 0
     require(at_ns >= -before_load_ns, OPTION, "", f"the run begins only at {seconds(-before_load_ns)}")
     looked = look_into(plan, where, Look(at_ns, folder.resolve(), asks_runtimes=True, set_up_ns=before_load_ns))

@@ -21,7 +21,7 @@ from harness.cli.one_run import exit_code, is_of_probe, is_skipped, print_result
 from harness.explain import probes
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size, targets
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.pack.other_builds import OtherBuild, other_builds, other_images
 from harness.pack.tries import Tries, conclusion, make_tries
 from harness.plan.plan import Plan, encode_plan
@@ -114,7 +114,7 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     return exit_code(outcome)
 
 
-def _try_nearby(run: Path, passed: Result, where: Where) -> Retest | None:
+def _try_nearby(run: Path, passed: Result, where: RunTarget) -> Retest | None:
     """Test a stored failure as a sweep does.  Return None if the one run that has `passed` says all."""
     header = _header_of(run)
     was_simulated = header is None or has_virtual_time(header.backend)
@@ -180,7 +180,7 @@ def _is_edited(run: Path, plan: Plan) -> bool:
     return header is not None and any(header.plan.get(key) != now[key] for key in ("seed", "operations", "faults"))
 
 
-def _other_builds(run: Path, plan: Plan, where: Where) -> list[OtherBuild]:
+def _other_builds(run: Path, plan: Plan, where: RunTarget) -> list[OtherBuild]:
     """Another backend may run other programs of the same build.  So of its programs, only images are compared."""
     header = _header_of(run)
     if header is None or not header.programs:
@@ -198,7 +198,7 @@ def _header_of(run: Path) -> Header | None:
 
 
 def _try_other_seeds(
-    first: Result, earlier: Sequence[str], where: Where, store: Path, before: Tries | None
+    first: Result, earlier: Sequence[str], where: RunTarget, store: Path, before: Tries | None
 ) -> tuple[Tries, Result]:
     """Return the count, and the run that says the most: one with the failure, or with another, or one that was judged.
 
@@ -231,7 +231,7 @@ def _other_trace(run: Path, kind: str) -> str:
     return f"the trace hash is not that of the {kind} run: {_changes_since(run) or 'a file or a library differs'}"
 
 
-def _about_stored_trace(run: Path, trace_hash: str, where: Where, *, has_other_builds: bool) -> str | None:
+def _about_stored_trace(run: Path, trace_hash: str, where: RunTarget, *, has_other_builds: bool) -> str | None:
     stored_hash, changes = read_trace_hash(run), _changes_since(run)
     if stored_hash is None:  # the run was valid, or is older than 0.7.0
         may_differ = changes and not where.subject.kind.in_python
@@ -244,7 +244,7 @@ def _about_stored_trace(run: Path, trace_hash: str, where: Where, *, has_other_b
     return line
 
 
-def _comparison(earlier: Sequence[str], outcome: Result, where: Where) -> list[str]:
+def _comparison(earlier: Sequence[str], outcome: Result, where: RunTarget) -> list[str]:
     """Say whether a replay has shown one of the `earlier` anomalies, and what it proves if it has not."""
     if not earlier or outcome.verdict.validity == "unknown":
         return []
@@ -262,7 +262,7 @@ def _smallest_of(run: Path, anomalies: Sequence[str]) -> Smallest | None:
     return found if found is not None and found.target in anomalies else None
 
 
-def _failure_lines(outcome: Result, where: Where, smallest: Smallest | None, *, is_smallest: bool) -> list[str]:
+def _failure_lines(outcome: Result, where: RunTarget, smallest: Smallest | None, *, is_smallest: bool) -> list[str]:
     """Return the schedule that ran with its anomaly, and the way to a smaller schedule."""
     allowed = outcome.plan.expect.allowed
     unexpected = [name for name in failing_anomalies(outcome.verdict) if name.partition("/")[2] not in allowed]

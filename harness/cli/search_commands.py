@@ -16,7 +16,7 @@ from harness.backends.registry import has_virtual_time, obstacle_here, obstacle_
 from harness.cli.commands import report
 from harness.cli.one_run import pack_lines
 from harness.explain.campaign_words import campaign_lines
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.improvements import Improvement, improvements
 from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.outcome.conclusion import conclude
@@ -50,7 +50,7 @@ def sweep(
     paths: Sequence[Path],
     *,
     seeds: range,
-    where: Where,
+    where: RunTarget,
     jobs: int,
     until_caught: bool,
     store: Path | None,
@@ -118,7 +118,7 @@ def _names(paths: Sequence[Path], *, is_named: bool) -> str:
     return ", ".join(path.stem for path in paths) if is_named else "all"
 
 
-def _claims_of(campaigns: Sequence[CampaignProgress], where: Where) -> dict[str, ExpectedClaim]:
+def _claims_of(campaigns: Sequence[CampaignProgress], where: RunTarget) -> dict[str, ExpectedClaim]:
     obstacles = {progress.campaign.name: "; ".join(progress.result.lacking) for progress in campaigns}
     runnable = {progress.campaign.name: progress.campaign for progress in campaigns if not progress.result.lacking}
     return claims_to_test(where, runnable, {name: reason for name, reason in obstacles.items() if reason})
@@ -131,7 +131,7 @@ def _note_schedules(campaigns: Sequence[CampaignProgress], ledger: Ledger) -> No
             ledger.explanations[progress.name] = schedule
 
 
-def _write_junit(path: Path | None, totals: SweepTotals, where: Where) -> None:
+def _write_junit(path: Path | None, totals: SweepTotals, where: RunTarget) -> None:
     write_junit(path, totals.ledger, subject=where.subject.name, seconds=max(0.0, totals.ended - totals.begun))
 
 
@@ -173,7 +173,7 @@ def timed_sweep(
     paths: Sequence[Path],
     *,
     seconds: float,
-    where: Where,
+    where: RunTarget,
     jobs: int | None,
     store: Path,
     dask: str | None,
@@ -259,7 +259,7 @@ def timed_sweep(
     return totals.exit_code
 
 
-def _improvements(paths: Sequence[Path], where: Where, totals: SweepTotals) -> list[Improvement]:
+def _improvements(paths: Sequence[Path], where: RunTarget, totals: SweepTotals) -> list[Improvement]:
     """A user who has a failure to look at needs no advice."""
     if totals.exit_code != EXIT_VALID:
         return []
@@ -357,7 +357,7 @@ def nightly(
     return conclude(ledger).exit_code
 
 
-def list_campaigns(*, where: Where, verbose: bool = False) -> int:
+def list_campaigns(*, where: RunTarget, verbose: bool = False) -> int:
     """Print the campaigns that can run at `where`, and how more could.  Return 2 if none can run.
 
     The large campaigns are listed only for a subject whose sweeps have them.

@@ -42,7 +42,7 @@ import msgspec
 
 from harness.dev.launcher import LAUNCHER, Launcher, last_line
 from harness.embedded_mesh.places import SUBJECT, backend_of, embedded_campaigns, is_embedded
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Transport
 from harness.plan.reading import decode, read_bytes
@@ -264,7 +264,7 @@ def _hunt_real(directory: Path, bug: PlantedBug, backend: str, seeds: int, trans
     if is_embedded(where):
         return _hunt_embedded_on_processes(directory, bug, backend, seeds)
     subject = planted(bug.name, directory, backend)
-    result = sweep_campaign(where, seeds=range(seeds), where=Where(backend, subject, transport), until_caught=True)
+    result = sweep_campaign(where, seeds=range(seeds), where=RunTarget(backend, subject, transport), until_caught=True)
     return _judge_sweep(result, bug)
 
 

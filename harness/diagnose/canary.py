@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.node import Answer, Config, Effect, Instant, Persist, Request, Send, SetTimer
 from harness.plan.campaign import parse_campaign
 from harness.search.seeds.seed import run_seed
@@ -59,4 +59,4 @@ class Node:
 
 def found() -> list[str]:
     """Run the mesh with its bug in the simulator, and return the names of the anomalies that the checkers find."""
-    return run_seed(parse_campaign(CAMPAIGN, source="canary"), 0, Where("sim", SUBJECT), None).anomalies
+    return run_seed(parse_campaign(CAMPAIGN, source="canary"), 0, RunTarget("sim", SUBJECT), None).anomalies

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from checkers.words import counted
 from faults.kinds.cut import CutSpec
 from harness.fit.checks.guarantee import guarantee, has_users_sentence
-from harness.fit.fit import Where, fault_kinds, plan_for
+from harness.fit.fit import RunTarget, fault_kinds, plan_for
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Campaign, Network, OpenCampaign
 from harness.plan.limits import SECOND
@@ -39,7 +39,7 @@ TOPICS = {
 HOW_TO_RUN = "You need not choose: `knhk sweep --for 2m` searches with all of these. `knhk run NAME` runs one."
 
 
-def campaign_lines(campaigns: Sequence[Campaign], where: Where) -> list[str]:
+def campaign_lines(campaigns: Sequence[Campaign], where: RunTarget) -> list[str]:
     """Under the node contract, each campaign shows another promise.  Any other subject has one guarantee for all."""
     subject = where.subject
     if not campaigns:
@@ -59,7 +59,7 @@ def campaign_lines(campaigns: Sequence[Campaign], where: Where) -> list[str]:
     return lines
 
 
-def _line(campaign: Campaign, where: Where) -> str:
+def _line(campaign: Campaign, where: RunTarget) -> str:
     plan = plan_for(campaign, 0, where, source=campaign.name, outline=True)
     has_own_point = where.subject.kind.contract or has_users_sentence(campaign) or plan.expect.validity != "valid"
     return f"{campaign.name:24} {plan.shows if has_own_point else _what_it_does(campaign, plan)}"

@@ -107,7 +107,7 @@ from harness.support.errors import BadInput
 from harness.support.system import usable_cores
 
 
-class Where(msgspec.Struct, frozen=True):
+class RunTarget(msgspec.Struct, frozen=True):
     """The backend, the mesh and the transport of a run.  If `transport` is None, the campaign's first one is used.
 
     `restart_s` is how long real nodes took to serve again after a kill, if a sweep has measured that.  `operation_s`
@@ -121,10 +121,10 @@ class Where(msgspec.Struct, frozen=True):
     operation_s: float = 0.0
 
 
-SIMULATOR = Where()
+SIMULATOR = RunTarget()
 
 
-def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outline: bool = False) -> Plan:
+def plan_for(campaign: Campaign, seed: int, where: RunTarget, *, source: str, outline: bool = False) -> Plan:
     """Return the plan of `campaign` for this seed, subject and backend.  Raises BadInput.
 
     If the campaign fits itself, the plan's `fitted` lists the changes.  `obstacles.py` says whether the plan can run.
@@ -139,7 +139,7 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
     return with_drawn_settings(_with_start_date(plan, where), campaign, draw)
 
 
-def _with_start_date(plan: Plan, where: Where) -> Plan:
+def _with_start_date(plan: Plan, where: RunTarget) -> Plan:
     """Draw the date of a simulated run.
 
     A native server gets none, because its clocks follow its certificates (`lockstep.servers.wall_start`).  A Python
@@ -152,11 +152,11 @@ def _with_start_date(plan: Plan, where: Where) -> Plan:
     return replace(plan, start_date=drawn_start_date(plan.seed, plan.campaign))
 
 
-def _draw_for(campaign: Campaign, seed: int, where: Where) -> Draw:
+def _draw_for(campaign: Campaign, seed: int, where: RunTarget) -> Draw:
     return Draw(campaign.name, seed, where.subject, has_virtual_time(where.backend))
 
 
-def _plan_of_run(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan:
+def _plan_of_run(campaign: Campaign, seed: int, where: RunTarget, source: str, outline: bool) -> Plan:
     if asks_for_budgets(campaign):
         return _plan_with_budgets(campaign, seed, where, source, outline)
     if campaign.is_bundled and (plan := _plan_with_claimed_faults(campaign, seed, where, source, outline)):
@@ -171,7 +171,7 @@ def _plan_of_run(campaign: Campaign, seed: int, where: Where, source: str, outli
     return replace(plan, may_fill_machine=is_dense(campaign))
 
 
-def _plan_with_budgets(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan:
+def _plan_with_budgets(campaign: Campaign, seed: int, where: RunTarget, source: str, outline: bool) -> Plan:
     """Return the plan of a campaign that judges the budgets in the subject file."""
     subject, drawn = where.subject, _drawn(campaign, seed, source)
     if not campaign.is_bundled:
@@ -184,7 +184,9 @@ def _plan_with_budgets(campaign: Campaign, seed: int, where: Where, source: str,
     return with_early_end(plan, subject)
 
 
-def _plan_with_claimed_faults(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan | None:
+def _plan_with_claimed_faults(
+    campaign: Campaign, seed: int, where: RunTarget, source: str, outline: bool
+) -> Plan | None:
     """Return None unless the seed draws a claim for this swarm, and the claim's faults are possible in this run."""
     if not campaign.is_swarm or is_costly(campaign) or not draws_a_claim(seed):
         return None
@@ -208,7 +210,7 @@ def _drawn(campaign: Campaign, seed: int, source: str) -> Campaign:
     return replace(campaign.drawn(seed, source)[0], fit=campaign.fit)
 
 
-def _plan_for(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan:
+def _plan_for(campaign: Campaign, seed: int, where: RunTarget, source: str, outline: bool) -> Plan:
     subject = where.subject
     campaign = replace(campaign, python_path=(*subject.python_path, *campaign.python_path))
     has_no_data = not subject.types and not campaign.workloads
@@ -244,7 +246,7 @@ def _plan_for(campaign: Campaign, seed: int, where: Where, source: str, outline:
     return replace(plan, unsuited=plan.unsuited or missing)
 
 
-def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
+def _for_claims(plan: Plan, campaign: Campaign, where: RunTarget) -> Plan:
     """Set the plan to what the subject claims.  A step may set options of a check that another has added."""
     subject = where.subject
     if link_limit(plan.faults) and _can_do("small-frames", plan, where):
@@ -303,12 +305,12 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     return plan
 
 
-def _can_do(capability: str, plan: Plan, where: Where) -> bool:
+def _can_do(capability: str, plan: Plan, where: RunTarget) -> bool:
     reason_against = BACKENDS[where.backend].support(plan, where.subject)[capability]
     return not reason_against
 
 
-def _may_draw(capability: str, campaign: Campaign, plan: Plan, where: Where) -> bool:
+def _may_draw(capability: str, campaign: Campaign, plan: Plan, where: RunTarget) -> bool:
     if campaign.is_bundled and is_unclaimed(capability, where.subject):
         return False
     return _can_do(capability, plan, where)
@@ -361,7 +363,7 @@ def with_last_writes(plan: Plan) -> Plan:
     return replace(plan, checks=(*plan.checks, CheckEntry(last_writes.NAME, {})))
 
 
-def _unfitted(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan:
+def _unfitted(campaign: Campaign, seed: int, where: RunTarget, source: str, outline: bool) -> Plan:
     subject = where.subject
     plan = compile_campaign(
         campaign,
@@ -379,7 +381,7 @@ def _unfitted(campaign: Campaign, seed: int, where: Where, source: str, outline:
     return plan
 
 
-def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan:
+def _fitted(campaign: Campaign, seed: int, where: RunTarget, source: str, outline: bool) -> Plan:
     drawn = campaign.drawn(seed, source)[0] if isinstance(campaign, OpenCampaign) else campaign
     transports = transports_for(replace(drawn, fit=campaign.fit), where)
     transport = where.transport or transports[0]
@@ -462,7 +464,7 @@ def _on_cluster_of(
         return campaign, replace(make_plan(campaign), unsuited=f"the campaign does not suit {nodes} ({why})")
 
 
-def transports_for(campaign: Campaign, where: Where) -> tuple[Transport, ...]:
+def transports_for(campaign: Campaign, where: RunTarget) -> tuple[Transport, ...]:
     """Return the transports over which the campaign runs at `where`, the default first.
 
     A campaign that fits itself also runs another subject over the transport that was asked for, or over its only one.

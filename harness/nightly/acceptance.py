@@ -19,7 +19,7 @@ from pathlib import Path
 from harness.backends.registry import BACKENDS
 from harness.explain.ticks_table import times
 from harness.fit.checks.acceptance import ACCEPTANCE as ACCEPTANCE
-from harness.fit.fit import Where, transports_for
+from harness.fit.fit import RunTarget, transports_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.nightly.record import Part
 from harness.plan.bundled import campaign_file
@@ -67,7 +67,7 @@ def run_acceptance(
         return result
     campaign = read_campaign(campaign_file(Path(ACCEPTANCE)))
     run_s = campaign.load_s + OVERHEAD_S
-    for transport in transports_for(campaign, Where(places[0], subject)):
+    for transport in transports_for(campaign, RunTarget(places[0], subject)):
         name = "the acceptance test" if subject.kind.own_clients else f"the acceptance test over {LINKS[transport]}"
         if seconds < run_s:
             result.parts.append(Part(name, None, f"left out for lack of time: a run takes about {run_s:.0f} s"))
@@ -95,11 +95,11 @@ def run_acceptance(
 
 def _best_place(
     campaign: Campaign, backends: Sequence[str], subject: Subject, transport: Transport
-) -> tuple[Where | None, list[str]]:
+) -> tuple[RunTarget | None, list[str]]:
     """Return the first backend that can run the campaign, if any, and the reason against each one before it."""
     obstacles: list[str] = []
     for backend in backends:
-        where = Where(backend, subject, None if subject.kind.own_clients else transport)
+        where = RunTarget(backend, subject, None if subject.kind.own_clients else transport)
         problem = BACKENDS[backend].setup_obstacle(where.subject) or "; ".join(
             campaign_obstacles(campaign, where, source=ACCEPTANCE)
         )

@@ -32,7 +32,7 @@ from harness.dev.launcher import LAUNCHER
 from harness.dev.mutants import hunt
 from harness.diagnose import canary
 from harness.fit.checks.acceptance import claims_more_than_convergence
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.nightly.acceptance import ACCEPTANCE, AcceptanceResult, run_acceptance
 from harness.nightly.commit import commit_under_test
@@ -271,8 +271,8 @@ def _choose_campaigns(
     everything = [*own, *bundled().values()]
     of_reference = [*own, *_real_campaigns_of_reference(only)]
     obstacles: dict[bool, dict[str, str]] = {True: {}, False: {}}  # for the simulator, and for real nodes
-    real: list[tuple[Campaign, Where]] = []
-    simulated: list[tuple[Campaign, Where]] = []
+    real: list[tuple[Campaign, RunTarget]] = []
+    simulated: list[tuple[Campaign, RunTarget]] = []
     left_out = []
     for backend in _backends(only):
         where, kind = where_to(backend, subject), BACKENDS[backend]

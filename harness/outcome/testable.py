@@ -9,7 +9,7 @@ from faults.capability import Need
 from faults.kinds import ROWS
 from faults.roles import loaded, size_of
 from harness.backends.registry import has_virtual_time, where_else
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import fault_support
 from harness.outcome.evidence import facts_of_plan
 from harness.outcome.ledger import ExpectedClaim
@@ -19,7 +19,7 @@ from harness.subjects.subject import Subject
 
 
 def claims_to_test(
-    where: Where, runnable: Mapping[str, Campaign], obstacles: Mapping[str, str]
+    where: RunTarget, runnable: Mapping[str, Campaign], obstacles: Mapping[str, str]
 ) -> dict[str, ExpectedClaim]:
     """Return each claim by its name.  `obstacles` says why the other campaigns cannot run.  Raises BadInput."""
     expected = {}
@@ -49,14 +49,14 @@ def claims_to_test(
     return expected
 
 
-def _why_no_resets(where: Where, obstacles: Mapping[str, str]) -> str:
+def _why_no_resets(where: RunTarget, obstacles: Mapping[str, str]) -> str:
     """Return "" if the subject can get a reset or a lost reply here."""
     if not where.subject.kind.has_adapter:
         return "only a subject with an adapter can get them"
     return obstacles.get(RESETS_RUN, "")
 
 
-def _may_test(campaign: Campaign, claim: Claim, where: Where) -> bool:
+def _may_test(campaign: Campaign, claim: Claim, where: RunTarget) -> bool:
     plan = plan_for(campaign, 0, where, source=campaign.name, outline=True)
     if claim.needs_rivals and len(loaded(plan.roles, range(plan.cluster.nodes))) < 2:
         return False
@@ -69,7 +69,7 @@ def _lacks_calls(word: str, subject: Subject) -> bool:
     return size_of(subject.layout) == 1 and any(Need.SOCKETS in row.needs for row in rows)
 
 
-def _backend_has_fault(claim: Claim, where: Where) -> bool:
+def _backend_has_fault(claim: Claim, where: RunTarget) -> bool:
     support = fault_support(where)
     return any(kind in support and support[kind] is None for kind in _kinds(claim))
 
@@ -80,7 +80,7 @@ def _kinds(claim: Claim) -> tuple[str, ...]:
     return for_word.get(claim.name, claim.needs.faults)
 
 
-def _obstacle(claim: Claim, where: Where, obstacles: Mapping[str, str]) -> str:
+def _obstacle(claim: Claim, where: RunTarget, obstacles: Mapping[str, str]) -> str:
     checker = CHECKERS.get(claim.needs.checker)
     if checker and (reason := checker.why_not(simulated=has_virtual_time(where.backend))):
         return reason

@@ -15,7 +15,7 @@ from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.forked.proxy import ForkedBackend
 from harness.backends.simulator.view import Look, View
 from harness.backends.support import possible
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.abilities import skipped_faults, without_skipped
 from harness.fit.runnable.obstacles import fault_obstacles
 from harness.plan.plan import Plan
@@ -40,7 +40,7 @@ class _Stop(Exception):
     pass
 
 
-def look_into(plan: Plan, where: Where, look: Look, *, goes_on: bool = False) -> Looked:
+def look_into(plan: Plan, where: RunTarget, look: Look, *, goes_on: bool = False) -> Looked:
     """Run `plan` until the time of `look`, or with `goes_on` to its end.  No checker judges it.  Raises BadInput."""
     assert not (goes_on and look.asks_runtimes)
     backend, subject = where.backend, where.subject
@@ -71,7 +71,7 @@ def look_into(plan: Plan, where: Where, look: Look, *, goes_on: bool = False) ->
     return Looked(recorder.history, views[0] if views else None, cluster.now(), cluster.trace_hash(), problem)
 
 
-def set_up_ns(plan: Plan, where: Where) -> int:
+def set_up_ns(plan: Plan, where: RunTarget) -> int:
     """Return how long before the load the nodes start, or how long before the failure of their start.
 
     Only a run can tell that, because the set-up lasts until all nodes are ready.

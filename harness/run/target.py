@@ -17,7 +17,7 @@ from checkers.history import Header, HistoryError, SubjectEntry, read_header
 from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.checks.deadline import asked_deadline_ns, planned_deadline_ns, with_deadline
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.replay.changed_keys import with_changed_keys
 from harness.fit.replay.changed_roles import with_changed_roles
 from harness.plan.bundled import bundled, large
@@ -44,11 +44,11 @@ class Replay(NamedTuple):
     """A stored plan, and where to run it.  `instead` is one line if this differs from the stored run."""
 
     plan: Plan
-    where: Where
+    where: RunTarget
     instead: str | None = None
 
 
-def where_to(backend: str, subject: Path | None, transport: str | None = None) -> Where:
+def where_to(backend: str, subject: Path | None, transport: str | None = None) -> RunTarget:
     """Return the backend, the mesh and the transport that the options of a command name.  Raises BadInput."""
     require_posix(f"backend {backend}")
     if backend not in BACKENDS:
@@ -56,7 +56,7 @@ def where_to(backend: str, subject: Path | None, transport: str | None = None) -
     found = read_subject(subject)
     for note in misplaced_keys(found):
         note_once(note)
-    return Where(backend, found.simulated() if has_virtual_time(backend) else found, transport)  # type: ignore[arg-type]
+    return RunTarget(backend, found.simulated() if has_virtual_time(backend) else found, transport)  # type: ignore[arg-type]
 
 
 def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Replay:
@@ -73,7 +73,7 @@ def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Rep
     return Replay(plan, where, "; ".join(filter(None, [instead, about_changes])) or None)
 
 
-def with_raised_deadline(plan: Plan, where: Where) -> tuple[Plan, str | None]:
+def with_raised_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
     """Return the plan to run in place of a stored one, and a line for the user.
 
     If the subject's `deadline_s` was raised after the plan was made, the plan gets it.  Otherwise the stored plan
@@ -90,7 +90,7 @@ def with_raised_deadline(plan: Plan, where: Where) -> tuple[Plan, str | None]:
     return with_deadline(plan, asked_ns), f"{asked} now, so this run has that deadline in place of the stored {planned}"
 
 
-def with_changed_subject(plan: Plan, where: Where) -> tuple[Plan, str | None]:
+def with_changed_subject(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
     """Do what `with_raised_deadline` does, and the same for the roles and for the other keys that a run may advise."""
     plan, about_roles = with_changed_roles(plan, where.subject)
     plan, about_deadline = with_raised_deadline(plan, where)
@@ -122,7 +122,7 @@ def _predates_choices(header: Header) -> bool:
     return "subject_keys" not in header.plan and tuple(map(int, version)) < FIRST_WITH_CHOICES
 
 
-def _other_subject(header: Header, where: Where, found: Path, subject: Path | None) -> str | None:
+def _other_subject(header: Header, where: RunTarget, found: Path, subject: Path | None) -> str | None:
     """Return a line if the replay may have another subject or backend than the stored run."""
     now = f"{where.subject.name} on {where.backend}"
     if header.subject is None:
@@ -146,7 +146,7 @@ def is_replayable(run: Path) -> bool:
     return (run / PLAN).is_file()
 
 
-def predates_corrections(plan: Plan, where: Where) -> bool:
+def predates_corrections(plan: Plan, where: RunTarget) -> bool:
     """Whether the simulator may run this plan otherwise than when the plan was made.
 
     Some corrections for asyncio programs, such as the order of a pool's jobs, hold for old plans too.  They came with

@@ -9,7 +9,7 @@ from math import inf
 from pathlib import Path
 
 from harness.backends.registry import has_virtual_time
-from harness.fit.fit import SIMULATOR, Where, plan_for
+from harness.fit.fit import SIMULATOR, RunTarget, plan_for
 from harness.outcome.ledger import Ledger
 from harness.outcome.needed_claims import give_up_lines
 from harness.plan.campaign import read_campaign
@@ -31,7 +31,7 @@ def sweep_campaign(
     seeds: Sequence[int],
     jobs: int = 1,
     until_caught: bool = False,
-    where: Where = SIMULATOR,
+    where: RunTarget = SIMULATOR,
     store: Path | None = None,
     shrink_s: float = 0.0,
     coverage: Coverage | None = None,
@@ -85,7 +85,7 @@ def _until_time(monotonic: float) -> Until:
 
 
 def one_seed_each(
-    runs: Sequence[tuple[Path, Where]], *, seed: int, simulated: int, real: int, store: Path | None
+    runs: Sequence[tuple[Path, RunTarget]], *, seed: int, simulated: int, real: int, store: Path | None
 ) -> Iterator[tuple[int, SeedResult]]:
     """Run each campaign in `runs` once.  Yield (index in `runs`, result) as each run ends.  Raises BadInput."""
     campaigns = [CampaignProgress.of(path, where, [seed]) for path, where in runs]
@@ -96,7 +96,7 @@ def one_seed_each(
             yield campaigns.index(progress), progress.last_run
 
 
-def explain(path: Path, result: SeedResult, where: Where, shrink_s: float) -> list[str]:
+def explain(path: Path, result: SeedResult, where: RunTarget, shrink_s: float) -> list[str]:
     """Search for the smallest schedule that shows an anomaly of `result`.  The last line repeats the failure."""
     campaign = read_campaign(path)
     plan = plan_for(campaign, result.seed, where, source=path.name)

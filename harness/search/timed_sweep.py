@@ -25,7 +25,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import campaign_obstacles, runnable_campaigns
 from harness.outcome.ledger import Ledger
 from harness.outcome.testable import claims_to_test
@@ -67,7 +67,7 @@ class SweepOptions:
     campaigns cannot run.  `watch` is called about once a second.
     """
 
-    campaigns: Sequence[tuple[Campaign, Where]]
+    campaigns: Sequence[tuple[Campaign, RunTarget]]
     jobs: int | None = 1
     gives_way: bool = False
     dask: str | None = None
@@ -78,7 +78,7 @@ class SweepOptions:
     named: bool = False
     already_run: Collection[str] = ()
     """The campaigns that the opening leaves to another part of a nightly run."""
-    in_real_time: Sequence[tuple[Campaign, Where]] = ()
+    in_real_time: Sequence[tuple[Campaign, RunTarget]] = ()
     """Beside simulated campaigns: those that get one seed on real nodes, before the simulator fills the machine."""
     earlier: Sequence[FailingAgain] = ()
     """The failures of earlier searches that the store has, and that still show."""
@@ -111,7 +111,7 @@ def sweep_for(
     With `known_of`, the known failures of that subject come first.
     """
 
-    def with_new_seeds(campaign: Campaign, where: Where, margin_s: float = 0.0) -> CampaignProgress:
+    def with_new_seeds(campaign: Campaign, where: RunTarget, margin_s: float = 0.0) -> CampaignProgress:
         stored_seeds = seeds_in_store.of(campaign.name) if seeds_in_store is not None else set()
         seeds = (seed for seed in options.shard.own_seeds(first_seed) if seed not in stored_seeds)
         resumed_at = options.next_listed_seeds.get(where.backend)
@@ -230,7 +230,7 @@ def _run_once(campaigns: Sequence[CampaignProgress], triage: Triage) -> float:
     return time.monotonic() - begun
 
 
-def real_time_runs(campaigns: Sequence[tuple[Campaign, Where]]) -> list[tuple[Campaign, Where]]:
+def real_time_runs(campaigns: Sequence[tuple[Campaign, RunTarget]]) -> list[tuple[Campaign, RunTarget]]:
     """Return those of the simulated campaigns that a claim needs in real time, if this machine can run them so."""
     found = []
     for campaign, where in campaigns:
@@ -292,7 +292,7 @@ def runs_option(runs: float) -> str:
     return f"--runs {10 * ceil(runs / 10)}"
 
 
-def _large_campaigns(where: Where, totals: SweepTotals) -> list[tuple[Campaign, Where]]:
+def _large_campaigns(where: RunTarget, totals: SweepTotals) -> list[tuple[Campaign, RunTarget]]:
     """Return the large campaigns that can run, and note the others as skipped.  Real nodes get none."""
     if not has_virtual_time(where.backend) or not where.subject.kind.large_campaigns:
         return []
@@ -304,8 +304,8 @@ def _large_campaigns(where: Where, totals: SweepTotals) -> list[tuple[Campaign, 
 
 
 def campaigns_to_sweep(
-    paths: Iterable[Path], where: Where, dask: str | None
-) -> tuple[list[tuple[Campaign, Where]], list[tuple[str, str]]]:
+    paths: Iterable[Path], where: RunTarget, dask: str | None
+) -> tuple[list[tuple[Campaign, RunTarget]], list[tuple[str, str]]]:
     """Return what `runnable_campaigns` does.  For real nodes on dask, return all, because the workers decide."""
     if dask is None or has_virtual_time(where.backend):
         return runnable_campaigns(paths, where)
@@ -347,7 +347,7 @@ class _NewSeeds(Work):
 
 
 def keep(
-    campaign: Campaign, result: SeedResult, where: Where, store: Path, until: float, idle_jobs: int = 0
+    campaign: Campaign, result: SeedResult, where: RunTarget, store: Path, until: float, idle_jobs: int = 0
 ) -> tuple[str, str]:
     """Store a failed run with its smallest schedule.  Return its fingerprint and its directory.
 

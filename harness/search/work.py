@@ -10,7 +10,7 @@ from math import inf
 from pathlib import Path
 from typing import Any, ClassVar, Literal, NamedTuple, Self
 
-from harness.fit.fit import Where, transports_for
+from harness.fit.fit import RunTarget, transports_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.campaign import Campaign, OpenCampaign, read_campaign
 from harness.project import Project
@@ -43,7 +43,7 @@ class CampaignProgress:
     """One campaign on one backend during a search.  The loop writes these figures, and `turns` reads them."""
 
     campaign: Campaign
-    where: Where
+    where: RunTarget
     seeds: Iterator[int]
     """The seeds that no batch has taken yet, in the order in which they run."""
     seeds_left: float = inf
@@ -127,7 +127,9 @@ class CampaignProgress:
         self.last_run = run
 
     @classmethod
-    def of(cls, path: Path, where: Where, seeds: Sequence[int], *, named: bool = False, shard: Shard = WHOLE) -> Self:
+    def of(
+        cls, path: Path, where: RunTarget, seeds: Sequence[int], *, named: bool = False, shard: Shard = WHOLE
+    ) -> Self:
         """Begin with a campaign's file.  No seeds are left if the campaign cannot run.  Raises BadInput."""
         campaign = read_campaign(path)
         obstacles = campaign_obstacles(campaign, where, seed=seeds[0], source=path.name)

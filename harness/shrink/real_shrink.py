@@ -22,7 +22,7 @@ from typing import NamedTuple
 
 from harness.explain.leaders import with_questions, without_questions
 from harness.explain.schedule import size
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan
@@ -57,7 +57,7 @@ class RealShrinker:
         plan: Plan,
         target: str,
         *,
-        where: Where,
+        where: RunTarget,
         budget_s: float,
         longest_s: float = 0.0,
         stored: Result | None = None,
@@ -175,7 +175,7 @@ class RealShrinker:
             self._room.leave(future)
 
 
-def _run(plan: Plan, where: Where) -> Result | None:
+def _run(plan: Plan, where: RunTarget) -> Result | None:
     """Return None if the nodes do not start, as some servers do not in a smaller cluster."""
     if "leader" in where.subject.offers:  # no later run could tell who has led
         plan = with_questions(plan, every_ns=ASK_EVERY_NS)

@@ -38,7 +38,7 @@ from checkers.traits import Traits
 from harness.explain.leaders import with_changes_only, with_questions, without_questions
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
-from harness.fit.fit import SIMULATOR, Where
+from harness.fit.fit import SIMULATOR, RunTarget
 from harness.plan.campaign import Expect
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, PlannedOperation
@@ -106,7 +106,7 @@ class Shrinker:
         plan: Plan,
         target: str,
         *,
-        where: Where = SIMULATOR,
+        where: RunTarget = SIMULATOR,
         budget_s: float = BUDGET_S,
         longest_s: float = 0.0,
         jobs: int = 1,
@@ -515,7 +515,7 @@ def _with_milder_fault(index: int, plan: Plan) -> Choice:
 
 
 def _attempt(
-    where: Where, wanted: Target, plan: Plan, *, ends_at_heal: bool = False, spin_s: float | None = None
+    where: RunTarget, wanted: Target, plan: Plan, *, ends_at_heal: bool = False, spin_s: float | None = None
 ) -> Result | None:
     try:
         run = _execute(where, _without_waiting(plan) if ends_at_heal else plan, spin_s=spin_s)
@@ -526,7 +526,7 @@ def _attempt(
     return run if wanted.is_shown(run.verdict) else None
 
 
-def _execute(where: Where, plan: Plan, *, spin_s: float | None) -> Result:
+def _execute(where: RunTarget, plan: Plan, *, spin_s: float | None) -> Result:
     return execute(plan, backend=where.backend, subject=where.subject, repeat=False, spin_s=spin_s)
 
 

@@ -37,7 +37,7 @@ from harness.explain.program_log import relevant_lines
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import EVENTS_SHOWN, final_lines, schedule_lines, size, targets
 from harness.explain.summary import summary_lines
-from harness.fit.fit import SIMULATOR, Where
+from harness.fit.fit import SIMULATOR, RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.plan import Plan
@@ -105,7 +105,7 @@ def find_smallest(
     plan: Plan,
     anomalies: Sequence[str],
     *,
-    where: Where,
+    where: RunTarget,
     beside: Path | None = None,
     budget_s: float = BUDGET_S,
     longest_s: float | None = None,
@@ -150,7 +150,7 @@ def _stored_verdict(run: Path | None) -> Verdict | None:
     return None
 
 
-def _anomalies_in_simulator(plan: Plan, simulator: Where) -> list[str]:
+def _anomalies_in_simulator(plan: Plan, simulator: RunTarget) -> list[str]:
     """Return what the plan of a real run shows in the simulator.  That is nothing if it cannot run there."""
     if plan_obstacles(plan, simulator.backend, simulator.subject):
         return []
@@ -162,7 +162,9 @@ def _anomalies_in_simulator(plan: Plan, simulator: Where) -> list[str]:
         raise
 
 
-def _shrink_in_simulator(plan: Plan, target: str, where: Where, beside: Path | None, budget: Budget) -> Smallest | None:
+def _shrink_in_simulator(
+    plan: Plan, target: str, where: RunTarget, beside: Path | None, budget: Budget
+) -> Smallest | None:
     stored = None
     if beside is not None and _is_same_run(plan, where, beside):
         stored = _stored_run(plan, beside)
@@ -197,7 +199,7 @@ def _earlier_for(target: str, run: Path | None) -> Smallest | None:
 
 
 def _shrink_on_real_nodes(
-    plan: Plan, target: str, where: Where, beside: Path | None, budget: Budget
+    plan: Plan, target: str, where: RunTarget, beside: Path | None, budget: Budget
 ) -> Smallest | None:
     """Keep the try that has shown the anomaly, because another run of its plan may miss."""
     stored = _stored_run(plan, beside) if beside is not None else None
@@ -273,7 +275,7 @@ def _stored_run(plan: Plan, run: Path) -> Result | None:
         return None
 
 
-def _is_same_run(plan: Plan, where: Where, run: Path) -> bool:
+def _is_same_run(plan: Plan, where: RunTarget, run: Path) -> bool:
     """Return whether the stored run is the simulated one with which the search of a program would begin."""
     with suppress(BadInput, HistoryError, OSError):
         if where.subject.kind.unmodified and without_questions(plan) == read_plan(run / PLAN):
@@ -281,7 +283,7 @@ def _is_same_run(plan: Plan, where: Where, run: Path) -> bool:
     return False
 
 
-def how_often(plan: Plan, anomalies: Sequence[str], where: Where) -> str:
+def how_often(plan: Plan, anomalies: Sequence[str], where: RunTarget) -> str:
     """Run the plan REPEATS more times.  Return a line that says in how many runs one of `anomalies` shows again."""
     verdicts = [execute(plan, backend=where.backend, subject=where.subject).verdict for _ in range(REPEATS)]
     shown = sum(not set(anomalies).isdisjoint(failing_anomalies(verdict)) for verdict in verdicts)
@@ -292,7 +294,7 @@ def search_and_measure(
     plan: Plan,
     anomalies: Sequence[str],
     *,
-    where: Where,
+    where: RunTarget,
     beside: Path,
     budget_s: float,
     longest_s: float | None = None,
@@ -322,7 +324,7 @@ def search_and_measure(
 
 
 def smallest_lines(
-    plan: Plan, anomalies: Sequence[str], *, where: Where, beside: Path | None, budget_s: float
+    plan: Plan, anomalies: Sequence[str], *, where: RunTarget, beside: Path | None, budget_s: float
 ) -> list[str]:
     """Search for the smallest schedule that shows one of `anomalies`, and return it as lines of text.
 
@@ -397,7 +399,7 @@ def replay_lines(run: Path | None) -> list[str]:
     return [f"{REPEAT}{knhk('replay', run)}"] if run is not None and is_replayable(run) else []
 
 
-def unshrunk_lines(plan: Plan, run: Path | None, where: Where | None = None) -> list[str]:
+def unshrunk_lines(plan: Plan, run: Path | None, where: RunTarget | None = None) -> list[str]:
     """Return the end of a failure that has no smallest schedule: the whole one, and the command that repeats it."""
     repeat = replay_lines(run)
     is_on_servers = where is not None and where.subject.kind.unmodified and not has_virtual_time(where.backend)
@@ -442,7 +444,7 @@ def shown_plans(runs: Iterable[Path]) -> Iterator[Plan]:
             yield read_plan(path)
 
 
-def stored_lines(run: Path, where: Where | None = None) -> list[str]:
+def stored_lines(run: Path, where: RunTarget | None = None) -> list[str]:
     """Return the end of a stored failure, without a new search."""
     if found := stored_smallest(run):
         with suppress(BadInput, HistoryError):
@@ -453,7 +455,7 @@ def stored_lines(run: Path, where: Where | None = None) -> list[str]:
     return replay_lines(run)
 
 
-def run_command(campaign: Path, seed: int, where: Where) -> str:
+def run_command(campaign: Path, seed: int, where: RunTarget) -> str:
     """Return the command line that runs this seed again."""
     options = ["--seed", str(seed), "--backend", where.backend]
     if where.subject.file:

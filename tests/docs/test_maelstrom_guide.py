@@ -11,7 +11,7 @@ import knhk
 from harness.backends.simulator.lockstep.kernel.probe import why_impossible
 from harness.cli.parser import main
 from harness.diagnose.check_subject import adapter
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
@@ -85,7 +85,7 @@ def test_a_failure_is_told_in_maelstroms_words_with_the_lost_message(project, ca
 def test_the_campaign_of_the_start_suits_another_workload(project):
     file = project / "subject.toml"
     file.write_text(file.read_text().replace('"broadcast"', '"unique-ids"'))
-    where = Where("sim", read_subject(file))
+    where = RunTarget("sim", read_subject(file))
     campaign = read_campaign(project / "campaigns/my-campaign.toml")
     assert campaign_obstacles(campaign, where, source="guide") == []
     assert {op.action for op in plan_for(campaign, 0, where, source="guide").operations} == {"generate"}

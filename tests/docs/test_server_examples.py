@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 import knhk
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import read_campaign
 from harness.project import find_project
 from harness.subjects.subject import read_subject, subject_obstacles
@@ -24,7 +24,7 @@ PROJECTS = [name for name in TABLE if "images" in TABLE[name]]
 
 def plan_of(campaign, subject, backend="local"):
     file = find_project().campaign_file(Path(campaign))
-    return plan_for(read_campaign(file), 1, Where(backend, subject), source=campaign)
+    return plan_for(read_campaign(file), 1, RunTarget(backend, subject), source=campaign)
 
 
 @pytest.mark.parametrize("name", [name for name in TABLE if name not in PROJECTS])

@@ -6,7 +6,7 @@ from faults.kinds import kind_of
 from faults.roles import Role
 from faults.swarm import Swarm
 from harness.fit.checks.claims import _table_of
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
@@ -43,7 +43,7 @@ def test_upkeep_does_only_what_the_first_role_allows():
 
 @pytest.mark.parametrize("actions", [[], ["defragment", "hand_over"]])
 def test_a_bundled_swarm_draws_the_actions_that_the_subject_names(tmp_path, actions):
-    where = Where("local", subject_with(tmp_path, f'adapter = "adapter.py"\noperator_actions = {actions}'))
+    where = RunTarget("local", subject_with(tmp_path, f'adapter = "adapter.py"\noperator_actions = {actions}'))
     campaign = read_campaign(bundled()["swarm-consensus"])
     faults = [planned.fault for seed in range(4) for planned in plan_for(campaign, seed, where, source="").faults]
     assert {fault.action for fault in faults if kind_of(fault) == "operator"} == set(actions)

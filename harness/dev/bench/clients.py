@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from checkers.history import CheckEntry
 from harness.dev.bench import empty_client
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.limits import SECOND
@@ -46,7 +46,7 @@ def ours(reads: float, rate: float, closed: bool) -> str:
     campaign = Campaign(
         name="bench", shows="-", cluster=Cluster(nodes=1), load=Load(duration_s=LOAD_S), workloads=(workload,)
     )
-    plan = plan_for(campaign, 1, Where("local", SUBJECT), source="bench")
+    plan = plan_for(campaign, 1, RunTarget("local", SUBJECT), source="bench")
     if reasons := plan_obstacles(plan, "local", SUBJECT):
         return f"skipped: {'; '.join(reasons)}"
     samples: list[tuple[float, float, float]] = []

@@ -21,7 +21,7 @@ from harness.backends.containers.tools import SLEEP, tool_options
 from harness.backends.docker.engine import connect
 from harness.backends.registry import BACKENDS
 from harness.dev.bench import empty_client
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, WorkloadSpec
 from harness.subjects.subject import read_subject
@@ -79,7 +79,7 @@ def _with_harness(folder: Path) -> Times:
     begun = time.perf_counter()
     subject = read_subject(folder / "subject.toml")
     reading_s = time.perf_counter() - begun
-    plan = plan_for(CAMPAIGN, 1, Where("docker", subject), source="bench")
+    plan = plan_for(CAMPAIGN, 1, RunTarget("docker", subject), source="bench")
     if reasons := plan_obstacles(plan, "docker", subject):
         raise HostError(reasons[0])
     begun = time.perf_counter()

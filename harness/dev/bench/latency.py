@@ -18,7 +18,7 @@ from checkers.service import latency
 from checkers.service.waits import all_waits
 from faults.kinds.pause import PauseSpec
 from harness.dev.bench import etcd_beside_vegeta
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, CheckSpec, Cluster, Load, WorkloadSpec
 from harness.plan.limits import SECOND
@@ -46,7 +46,7 @@ def compare(faults: tuple[PauseSpec, ...], results: Path) -> Iterator[str]:
         faults=faults,
         checks=(CheckSpec(name=latency.NAME),),
     )
-    plan = plan_for(campaign, 1, Where("local", subject), source="bench")
+    plan = plan_for(campaign, 1, RunTarget("local", subject), source="bench")
     if reasons := plan_obstacles(plan, "local", subject):
         yield f"skipped: {'; '.join(reasons)}"
         return

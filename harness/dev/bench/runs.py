@@ -27,7 +27,7 @@ import psutil
 from msgspec.structs import replace
 
 from harness.dev.bench import small_set
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.search.seeds.seed import run_batch
 from harness.subjects.subject import Subject
@@ -51,7 +51,7 @@ Spawn = Callable[[str, Coroutine[Any, Any, Any]], Awaitable[Any]]
 
 
 def ours(seeds: range, subject: Subject = SUBJECT) -> None:
-    results = run_batch(CAMPAIGN, seeds, Where("sim", subject), None, keep_all=False)
+    results = run_batch(CAMPAIGN, seeds, RunTarget("sim", subject), None, keep_all=False)
     assert all(result.validity == "valid" for result in results), results
 
 

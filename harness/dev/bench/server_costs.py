@@ -23,7 +23,7 @@ from harness.backends.registry import BACKENDS
 from harness.backends.simulator.forked.proxy import ForkedBackend
 from harness.backends.simulator.forked.remote import Remote
 from harness.dev.bench.runs import processor_s
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.scheduling import Scheduling
@@ -115,7 +115,7 @@ def _go_through_phases(operations: int, restarts: int, remote: Remote) -> None:
     remote.append(_so_far(remote))
 
 
-def measure(where: Where, operations: int, restarts: int) -> dict[str, Cost]:
+def measure(where: RunTarget, operations: int, restarts: int) -> dict[str, Cost]:
     without_stalls = Scheduling(rests_idle_loops=True, merges_go_waits=True)
     plan = replace(plan_for(CAMPAIGN, 1, where, source="bench"), scheduling=without_stalls)
     backend = BACKENDS["sim"].make(plan, where.subject, None)
@@ -161,5 +161,5 @@ def bench(operations: int = OPERATIONS, restarts: int = RESTARTS) -> Iterator[st
     if obstacle := BACKENDS["sim"].setup_obstacle(subject):
         yield obstacle
         return
-    for title, cost in measure(Where("sim", subject), operations, restarts).items():
+    for title, cost in measure(RunTarget("sim", subject), operations, restarts).items():
         yield line(title, cost)

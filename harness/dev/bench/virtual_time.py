@@ -25,7 +25,7 @@ from faults.kinds.cut import CutSpec
 from harness.backends.lookups import search_path
 from harness.backends.registry import BACKENDS
 from harness.dev.bench.runs import processor_s
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.run.execution import execute
@@ -87,7 +87,7 @@ def campaign_of(example: Example) -> Campaign:
     )
 
 
-def measure(campaign: Campaign, where: Where, seed: int) -> Measured:
+def measure(campaign: Campaign, where: RunTarget, seed: int) -> Measured:
     plan = plan_for(campaign, seed, where, source="bench")
     begun = processor_s()
     run = execute(plan, backend=where.backend, subject=where.subject, repeat=False)
@@ -110,19 +110,21 @@ def lines_of(example: Example, file: Path) -> Iterator[str]:
     if obstacle := BACKENDS["sim"].setup_obstacle(subject):
         yield obstacle
     else:
-        _, *runs = [measure(campaign, Where("sim", subject), seed) for seed in range(1 + SEEDS)]  # the first imports
+        _, *runs = [
+            measure(campaign, RunTarget("sim", subject), seed) for seed in range(1 + SEEDS)
+        ]  # the first imports
         yield line(f"{title}, in virtual time", runs)
     if obstacle := BACKENDS["local"].setup_obstacle(subject):
         yield obstacle
     else:
-        yield line(f"{title}, on real processes", [measure(campaign, Where("local", subject), 1)])
+        yield line(f"{title}, on real processes", [measure(campaign, RunTarget("local", subject), 1)])
 
 
 def lines_of_project(file: Path) -> Iterator[str]:
     """Raises BadInput and HostError, as for a missing image."""
     subject, campaign = read_subject(file), campaign_of(PROJECT)
     for backend, words in (("sim", "in virtual time"), ("docker", "in real containers")):
-        where = Where(backend, subject)
+        where = RunTarget(backend, subject)
         if obstacles := plan_obstacles(plan_for(campaign, 0, where, source="bench"), backend, subject):
             yield obstacles[0]
             continue

@@ -37,7 +37,7 @@ from harness.diagnose.check_subject.steps import Note, record_step, say_step, te
 from harness.diagnose.check_subject.trial import Trial, is_lock, read_action
 from harness.explain.probes import CHECK_SUBJECT, PROBES, store_of_probes
 from harness.explain.summary import SEE_VERBOSE, summary_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import campaign_from
 from harness.plan.custom import workload_named
@@ -86,7 +86,7 @@ Conclusion = tuple[int, str]
 Probes = dict[str, Callable[[Trial], Iterator[str]]]
 
 
-def check_adapter(where: Where, store: Path, *, nodes: int = NODES, then: Callable[[], int] | None = None) -> int:
+def check_adapter(where: RunTarget, store: Path, *, nodes: int = NODES, then: Callable[[], int] | None = None) -> int:
     """Print each step.  Return 0, or 64 for a wrong adapter, 1 for a wrong system, and 2 if this is not known.
 
     If all steps pass, `then` continues the check, and gives its result.
@@ -124,7 +124,7 @@ def check_adapter(where: Where, store: Path, *, nodes: int = NODES, then: Callab
 class _Check:
     """`logs` is the directory of the run that shows the failure."""
 
-    def __init__(self, where: Where, store: Path, nodes: int) -> None:
+    def __init__(self, where: RunTarget, store: Path, nodes: int) -> None:
         self._where, self._subject, self._store, self._nodes = where, where.subject, store, nodes
         self.own = "the test template" if where.subject.test_commands else where.subject.kind.code
         self.logs: Path | None = None

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from harness.backends.registry import has_virtual_time, obstacle_here
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles, plan_obstacles
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan, liar_seats
@@ -45,12 +45,12 @@ class Improvement(NamedTuple):
 
 class _Change(NamedTuple):
     advice: str
-    where: Where
+    where: RunTarget
     improves_others: bool = False
     """Whether the campaigns that already run gain, too.  Such a change comes first."""
 
 
-def improvements(skipped: Iterable[Path], where: Where) -> list[Improvement]:
+def improvements(skipped: Iterable[Path], where: RunTarget) -> list[Improvement]:
     """Return the changes that let some of the `skipped` campaigns run, the best first.  Raises BadInput."""
     changes = list(_changes(where))
     if not changes and not advice_on_hooks(where.subject):
@@ -81,13 +81,13 @@ def _needs_lies(plan: Plan) -> bool:
     return "lie" in plan.requires or bool(liar_seats(plan.faults))
 
 
-def _changes(where: Where) -> Iterator[_Change]:
+def _changes(where: RunTarget) -> Iterator[_Change]:
     subject = where.subject
     if subject.file is None:
         return
     kind, file = subject.kind, subject.file.name
 
-    def with_subject(**fields: object) -> Where:
+    def with_subject(**fields: object) -> RunTarget:
         return replace(where, subject=replace(subject, **fields))
 
     for offer, condition in OFFERS.items():

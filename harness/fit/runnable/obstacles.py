@@ -24,7 +24,7 @@ from faults.planned import PlannedFault
 from harness.backends.dns.service import why_not_ready
 from harness.backends.registry import BACKENDS
 from harness.backends.support import Support
-from harness.fit.fit import Where, plan_for, transports_for
+from harness.fit.fit import RunTarget, plan_for, transports_for
 from harness.fit.runnable.abilities import capability_obstacles, skipped_faults, support_by_kind
 from harness.plan.campaign import Campaign, read_campaign
 from harness.plan.compiler import compile_campaign
@@ -49,7 +49,7 @@ def fault_obstacles(plan: Plan, backend: str, subject: Subject, fault: PlannedFa
     return capability_obstacles(with_only_this_fault, backend, subject)
 
 
-def campaign_obstacles(campaign: Campaign, where: Where, *, seed: int = 0, source: str) -> list[str]:
+def campaign_obstacles(campaign: Campaign, where: RunTarget, *, seed: int = 0, source: str) -> list[str]:
     """Return the reasons why this seed of the campaign cannot run at `where`.  Raises BadInput."""
     if where.transport is not None and where.transport not in transports_for(campaign, where):
         plan = compile_campaign(campaign, seed, source=source)
@@ -61,7 +61,7 @@ def campaign_obstacles(campaign: Campaign, where: Where, *, seed: int = 0, sourc
     return plan_obstacles(plan, where.backend, where.subject)
 
 
-def would_run_if_fitted(campaign: Campaign, where: Where, *, seed: int, source: str) -> bool:
+def would_run_if_fitted(campaign: Campaign, where: RunTarget, *, seed: int, source: str) -> bool:
     """Whether fitting would remove all obstacles of a campaign that runs as written, as a user's does."""
     if campaign.fit.enabled:
         return False
@@ -73,10 +73,10 @@ def would_run_if_fitted(campaign: Campaign, where: Where, *, seed: int, source: 
 
 
 def runnable_campaigns(
-    paths: Iterable[Path], where: Where
-) -> tuple[list[tuple[Campaign, Where]], list[tuple[str, str]]]:
+    paths: Iterable[Path], where: RunTarget
+) -> tuple[list[tuple[Campaign, RunTarget]], list[tuple[str, str]]]:
     """Return the campaigns that can run at `where`, and (name, obstacles) of each other one.  Raises BadInput."""
-    runnable: list[tuple[Campaign, Where]] = []
+    runnable: list[tuple[Campaign, RunTarget]] = []
     skipped = []
     for path in paths:
         campaign = read_campaign(path)
@@ -88,7 +88,7 @@ def runnable_campaigns(
     return runnable, skipped
 
 
-def fault_support(where: Where) -> Support:
+def fault_support(where: RunTarget) -> Support:
     """Return every kind of fault, with the reason why it is impossible at `where`, or None if it is possible."""
     transport = where.transport
     if transport is None:
@@ -96,7 +96,7 @@ def fault_support(where: Where) -> Support:
     return support_by_kind(where.backend, where.subject, transport)
 
 
-def situations_for(campaign: Campaign, where: Where) -> tuple[str, ...]:
+def situations_for(campaign: Campaign, where: RunTarget) -> tuple[str, ...]:
     """Return the situations that a sweep must reach.  A campaign that fits itself asks only for possible ones.
 
     It asks for none if the subject is not under the node contract.  Fitting then moves and drops the campaign's faults,

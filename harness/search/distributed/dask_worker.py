@@ -25,7 +25,7 @@ from msgspec.structs import replace
 from harness.backends.local.leftovers import make_run_directory, remove_run_directory
 from harness.backends.registry import BACKENDS
 from harness.backends.support import Support
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import campaign_obstacles, fault_support
 from harness.plan.campaign import Campaign
 from harness.search.distributed import tested_code
@@ -131,7 +131,7 @@ class _Session:
     def _campaign(self, campaign: Campaign) -> Campaign:
         return replace(campaign, python_path=tuple(str(self._mirror.path(folder)) for folder in campaign.python_path))
 
-    def _where(self, where: Where) -> Where:
+    def _where(self, where: RunTarget) -> RunTarget:
         """A subject names the interpreter and the harness's directory, so it is read again on this machine."""
         return replace(where, subject=self._subject_at(where.subject.file))
 

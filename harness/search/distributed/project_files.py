@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from harness.backends.containers.runner.files import files_of
 from harness.backends.containers.tools import outermost
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.plan.campaign import Campaign
 from harness.project import find_project
 from harness.run.programs.imports import is_installed
@@ -42,7 +42,7 @@ OF_THE_MACHINE = (
 """A compose project may mount these, and then means those of the machine on which it runs."""
 ENVIRONMENT_MARKS = ("pyvenv.cfg", "conda-meta")
 
-Campaigns = Sequence[tuple[Campaign, Where]]
+Campaigns = Sequence[tuple[Campaign, RunTarget]]
 
 
 class ProjectFiles(NamedTuple):

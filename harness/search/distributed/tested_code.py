@@ -16,7 +16,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from checkers.history import ProgramEntry
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import Campaign
 from harness.run.programs.builds import sha256_of
 from harness.run.programs.images import IMAGE, is_image
@@ -49,7 +49,7 @@ def of_programs(campaigns: Campaigns, backend: str) -> Digests:
     return {}
 
 
-def _of_programs(campaign: Campaign, where: Where) -> Digests:
+def _of_programs(campaign: Campaign, where: RunTarget) -> Digests:
     plan = plan_for(campaign, 0, where, source=campaign.name)
     with_previous = replace(plan, cluster=replace(plan.cluster, start_as="previous"))
     programs = programs_on(where.backend, with_previous, where.subject)
@@ -61,7 +61,7 @@ def _of_programs(campaign: Campaign, where: Where) -> Digests:
     return digests
 
 
-def _is_made_of_project_files(program: ProgramEntry, where: Where) -> bool:
+def _is_made_of_project_files(program: ProgramEntry, where: RunTarget) -> bool:
     """Each machine builds its own images, and no two builds have the same id."""
     if is_image(program) and (project := where.subject.compose_project) is not None:
         return "build" in project.config["services"].get(program.name.removeprefix(IMAGE).strip(), {})

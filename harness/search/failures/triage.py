@@ -35,7 +35,7 @@ from msgspec.structs import replace
 from harness.backends.registry import has_virtual_time
 from harness.explain.maelstrom_words import words_of_workload
 from harness.explain.schedule import fingerprint, folded, shrunk_failure
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.outcome.evidence import claims_about_faults, claims_in_doubt, facts_of_plan
 from harness.plan.campaign import Campaign
 from harness.plan.stored_plan import read_plan
@@ -63,7 +63,7 @@ class _Failed:
     """A failed run of `campaign`.  If an earlier search has found it, `progress` is that of any campaign."""
 
     campaign: str
-    where: Where
+    where: RunTarget
     run: SeedResult
     progress: CampaignProgress | None
     is_earlier: bool = False
@@ -378,7 +378,7 @@ def _in_words(failed: _Failed, name: str) -> str:
     return shrunk_failure(name, failed.stored.plan, maelstrom)
 
 
-def store_and_shrink(campaign: Campaign, result: SeedResult, where: Where, store: Path, budget: Budget) -> Shrunk:
+def store_and_shrink(campaign: Campaign, result: SeedResult, where: RunTarget, store: Path, budget: Budget) -> Shrunk:
     """Store a failed run of `campaign`, unless it is stored, and search for its smallest schedule."""
     begun = time.monotonic()
     if result.kept is not None:

@@ -25,7 +25,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.outcome.ledger import Ledger
 from harness.plan.plan import Plan
 from harness.run.execution import Result
@@ -59,7 +59,7 @@ class AcceptedBugs:
     _symptoms: dict[str, frozenset[Symptom]] = field(default_factory=dict)
     """What each bug that has been tested covers today.  That is nothing if it no longer shows."""
 
-    def judge(self, run: Result, where: Where) -> Judgement:
+    def judge(self, run: Result, where: RunTarget) -> Judgement:
         """Judge a run that has unexpected anomalies."""
         return self._judge(run, where, list(self.bugs))
 
@@ -67,10 +67,10 @@ class AcceptedBugs:
         for file, bug in self.bugs.items():
             ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted, covers=bug.cover.in_words())
 
-    def accepts(self, run: Result, where: Where) -> bool:
+    def accepts(self, run: Result, where: RunTarget) -> bool:
         return bool(self.judge(run, where).file)
 
-    def retest(self, file: str, where: Where) -> Retest:
+    def retest(self, file: str, where: RunTarget) -> Retest:
         """Test an accepted bug.  It "shows" only in a run that is accepted.  Raises BadInput."""
         result = self._reproduce(file, where)
         if result.run is None or result.state not in ("shows", "fails otherwise"):
@@ -80,7 +80,7 @@ class AcceptedBugs:
             return result._replace(state="fails otherwise", run=judgement.run)
         return result if result.state == "shows" else Retest("gone")
 
-    def _judge(self, run: Result, where: Where, files: list[str]) -> Judgement:
+    def _judge(self, run: Result, where: RunTarget, files: list[str]) -> Judgement:
         symptoms = symptoms_of(run.plan, run.verdict)
         plan = with_ordinary_faults(run)
         covered = {file: self._covered_by(file, symptoms, plan, where) for file in files}
@@ -97,7 +97,7 @@ class AcceptedBugs:
         return Judgement(file, run, [])
 
     def _failure_without(
-        self, kinds: Collection[str], file: str, run: Result, where: Where, files: list[str]
+        self, kinds: Collection[str], file: str, run: Result, where: RunTarget, files: list[str]
     ) -> Judgement | None:
         """Run the plan again without the `kinds` of faults that the bug in `file` needs.  Return None if it passes."""
         plan = with_ordinary_faults(run)
@@ -112,7 +112,7 @@ class AcceptedBugs:
             return Judgement("", run, symptoms_of(run.plan, run.verdict))
         return None
 
-    def _covered_by(self, file: str, symptoms: list[Symptom], plan: Plan, where: Where) -> frozenset[Symptom]:
+    def _covered_by(self, file: str, symptoms: list[Symptom], plan: Plan, where: RunTarget) -> frozenset[Symptom]:
         """Return those `symptoms` that the bug can have caused in a run of `plan`."""
         cover = self.bugs[file].cover
         anomalies = {symptom.anomaly for symptom in cover.symptoms}
@@ -126,7 +126,7 @@ class AcceptedBugs:
             return frozenset(symptoms)  # after a fork anything may follow, so only the run without its faults can tell
         return covered
 
-    def _reproduce(self, file: str, where: Where) -> Retest:
+    def _reproduce(self, file: str, where: RunTarget) -> Retest:
         """Run the bug's own schedule, and note what the bug covers today.  Raises BadInput."""
         bug = self.bugs[file]
         self._symptoms[file] = frozenset()

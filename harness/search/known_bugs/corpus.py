@@ -25,7 +25,7 @@ from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.explain.event_words import EventWords
 from harness.explain.schedule import schedule_lines
 from harness.explain.summary import summary_lines
-from harness.fit.fit import SIMULATOR, Where
+from harness.fit.fit import SIMULATOR, RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.reading import read_bytes
 from harness.project import Project, find_project, project_of_file
@@ -147,7 +147,7 @@ def measure(path: Path) -> Iterator[str]:
         yield "if you have fixed the bug already, delete that file, and keep the failure again with the old code"
 
 
-def caveat(entry: Entry, where: Where = SIMULATOR) -> str | None:
+def caveat(entry: Entry, where: RunTarget = SIMULATOR) -> str | None:
     """Return one line about how little a pass of this entry proves; None if the run repeats exactly."""
     if has_virtual_time(entry.backend):
         return f"the bug {NOT_FIXED}" if predates_corrections(entry.plan, where) else None
@@ -254,7 +254,7 @@ def _keys_of(path: Path) -> set[str] | None:
     return set(content) if isinstance(content, dict) else {""}
 
 
-def where_of(entry: Entry, path: Path, project: Project) -> Where:
+def where_of(entry: Entry, path: Path, project: Project) -> RunTarget:
     """Return the backend and the subject that the entry in the file `path` is about.  Raises BadInput."""
     if entry.subject is not None:
         return where_to(entry.backend, path.parent / entry.subject if entry.subject else None)
@@ -268,7 +268,7 @@ def where_of(entry: Entry, path: Path, project: Project) -> Where:
 
 
 def relapse(
-    entry: Entry, where: Where = SIMULATOR, store: Path | None = None, shown: Callable[[Result], None] | None = None
+    entry: Entry, where: RunTarget = SIMULATOR, store: Path | None = None, shown: Callable[[Result], None] | None = None
 ) -> list[str]:
     """Run the plan of a known bug.  Return no lines if all of its runs pass, else an explanation.
 
@@ -281,7 +281,7 @@ def relapse(
     return retest_lines(entry, result, store)
 
 
-def retest_entry(entry: Entry, path: Path, where: Where, accepted: AcceptedBugs, *, among: int = 1) -> Retest:
+def retest_entry(entry: Entry, path: Path, where: RunTarget, accepted: AcceptedBugs, *, among: int = 1) -> Retest:
     """Test the bug in the file `path`, which is one `among` so many.  Raises BadInput.
 
     Another bug that is `accepted` does not fail this test.

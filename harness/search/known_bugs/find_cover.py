@@ -29,7 +29,7 @@ from msgspec.structs import replace
 from checkers.long_wait import LOSSES, UNCITED_LOSSES
 from harness.backends.registry import has_virtual_time
 from harness.backends.support import kind_named
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan
@@ -67,14 +67,14 @@ STEP_S = 60.0
 PROGRESS_EVERY_S = 10.0
 
 
-def find_cover(bug: Entry, where: Where, campaigns: Iterable[Path]) -> Cover | None:
+def find_cover(bug: Entry, where: RunTarget, campaigns: Iterable[Path]) -> Cover | None:
     """Return the cover of a bug, or None if its schedule does not show it.  `campaigns` are the project's."""
     with state_of("which faults show the bug", every_s=PROGRESS_EVERY_S) as show_progress:
         return _Experiments(bug, where, show_progress).find_cover(campaigns)
 
 
 class _Experiments:
-    def __init__(self, bug: Entry, where: Where, show_progress: Callable[[float, str], None]) -> None:
+    def __init__(self, bug: Entry, where: RunTarget, show_progress: Callable[[float, str], None]) -> None:
         self._bug, self._where, self._show_progress = bug, where, show_progress
         self._is_simulated = has_virtual_time(where.backend)
         self._runs = self._steps = 0
@@ -212,7 +212,7 @@ def _is_crash(symptom: Symptom) -> bool:
     return symptom.has_line or symptom.anomaly.startswith("crashes/")
 
 
-def _plans_of(campaigns: Iterable[Path], where: Where) -> Iterator[Plan]:
+def _plans_of(campaigns: Iterable[Path], where: RunTarget) -> Iterator[Plan]:
     """Yield a plan of each campaign that the subject can run, and several if its seeds draw much."""
     for path in campaigns:
         with suppress(BadInput):  # a sweep says what is wrong with this campaign

@@ -20,7 +20,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.outcome.evidence import anomalies_by_claim, broken_claims, claims_about_faults, facts_of_plan, facts_of_run
 from harness.outcome.ledger import Check, Ledger
 from harness.outcome.ledger import Result as Conclusion
@@ -78,7 +78,7 @@ class ReturnedBug(NamedTuple):
     run: Path
     campaign: str
     result: SeedResult
-    where: Where
+    where: RunTarget
 
 
 class FailingAgain(NamedTuple):
@@ -86,7 +86,7 @@ class FailingAgain(NamedTuple):
 
     stored: StoredFailure
     run: SeedResult
-    where: Where
+    where: RunTarget
 
 
 @dataclass
@@ -133,12 +133,12 @@ class KnownFailures:
         store_outcome(run, directory)
         return directory.path
 
-    def explain(self, run: Path, where: Where, *names: str) -> None:
+    def explain(self, run: Path, where: RunTarget, *names: str) -> None:
         for name in names:
             if name not in self.ledger.explanations:
                 self.ledger.explanations[name] = stored_lines(run, where)
 
-    def is_left_out(self, name: str, where: Where, findings: Findings) -> bool:
+    def is_left_out(self, name: str, where: RunTarget, findings: Findings) -> bool:
         if not has_virtual_time(where.backend) and self.only_backend not in (None, where.backend):
             findings.lines.append(f"{name} is left out: it needs --backend {where.backend}")
             findings.is_partial = True
@@ -176,7 +176,7 @@ def has_own_steps(result: Retest) -> bool:
     return result.nearby is None or result.nearby.has_same_steps
 
 
-def with_broken_claims(outcome: Result, where: Where, directory: Path | None, *, is_smallest: bool) -> SeedResult:
+def with_broken_claims(outcome: Result, where: RunTarget, directory: Path | None, *, is_smallest: bool) -> SeedResult:
     run = seed_result(outcome, str(directory) if directory else None, [])
     if is_smallest:  # it lacks the checker that counts the effects of faults
         run = replace(run, kinds=run.kinds_planned)

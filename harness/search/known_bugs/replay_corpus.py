@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness.explain.schedule import EVENTS_SHOWN, size
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.run.target import predates_corrections
 from harness.search.known_bugs.accepted import NO_COVER
 from harness.search.known_bugs.corpus import (
@@ -80,7 +80,7 @@ def _names(files: list[Path]) -> str:
     return f"{names} and {len(files) - NAMES_SHOWN} more" if len(files) > NAMES_SHOWN else names
 
 
-def _readable_bugs(known: KnownFailures, findings: Findings) -> Iterator[tuple[Path, Entry, Where]]:
+def _readable_bugs(known: KnownFailures, findings: Findings) -> Iterator[tuple[Path, Entry, RunTarget]]:
     bundled = entry_files(CORPUS) if known.subject is None else []
     kept = [path for folder in corpus_folders(known.project, known.subject) for path in entry_files(folder)]
     for path in dict.fromkeys([*bundled, *kept]):
@@ -93,7 +93,7 @@ def _readable_bugs(known: KnownFailures, findings: Findings) -> Iterator[tuple[P
             yield path, bug, where
 
 
-def _repeat_bug(known: KnownFailures, path: Path, bug: Entry, where: Where, findings: Findings) -> bool:
+def _repeat_bug(known: KnownFailures, path: Path, bug: Entry, where: RunTarget, findings: Findings) -> bool:
     """Return whether the bug is gone."""
     result = known.results[path] = retest_entry(bug, path, where, known.accepted, among=len(known.corpus))
     if bug.accepted and result.state != "fails otherwise":
@@ -108,7 +108,7 @@ def _repeat_bug(known: KnownFailures, path: Path, bug: Entry, where: Where, find
     return True
 
 
-def _take_accepted(known: KnownFailures, file: str, result: Retest, where: Where) -> None:
+def _take_accepted(known: KnownFailures, file: str, result: Retest, where: RunTarget) -> None:
     if result.state == "gone":
         known.ledger.accepted[file].is_gone = True
     elif result.state == "shows" and result.run is not None:
@@ -118,7 +118,7 @@ def _take_accepted(known: KnownFailures, file: str, result: Retest, where: Where
         known.ledger.accepted[file].covers = NO_COVER
 
 
-def _take_problem(known: KnownFailures, bug: Entry, result: Retest, where: Where, findings: Findings) -> None:
+def _take_problem(known: KnownFailures, bug: Entry, result: Retest, where: RunTarget, findings: Findings) -> None:
     headline = f"{HEADLINES[result.state]}: {bug.bug}"
     details = [*result.obstacles, *filter(None, [result.about_nearby()])]
     if result.run is None or result.state == "unknown":

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time
 from harness.explain.schedule import folded
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.outcome.outcome import Judged
 from harness.run.execution import Result, store_outcome
 from harness.run.records.store import RunDirectory
@@ -100,7 +100,7 @@ def _result_in_corpus(known: KnownFailures, failure: StoredFailure) -> Retest | 
     return None
 
 
-def _retest(known: KnownFailures, bug: Entry, where: Where, among: int | None) -> Retest:
+def _retest(known: KnownFailures, bug: Entry, where: RunTarget, among: int | None) -> Retest:
     """A duplicate gets only its own schedule, because the nearby schedules of the newest run have passed."""
     if among is None:
         run = run_if_possible(bug.plan, where)
@@ -176,7 +176,7 @@ def _take_doubt(known: KnownFailures, failure: StoredFailure, why: str, findings
     findings.add("unknown", f"{_in_words(failure)} could not be tested: {why}. To give it up, remove {runs}")
 
 
-def _take_failing_again(known: KnownFailures, stored: StoredFailure, outcome: Result, where: Where) -> None:
+def _take_failing_again(known: KnownFailures, stored: StoredFailure, outcome: Result, where: RunTarget) -> None:
     """The run counts like any other failed run, as it does in the report's table of campaigns."""
     if any(stored.run == other.stored.run for other in known.failing_again):
         return

@@ -20,7 +20,7 @@ from checkers.history import CheckEntry, Complete, Invoke, ObjectEntry
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time
 from harness.fit.checks.unclaimed import unclaimed_obstacles
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.abilities import skipped_faults
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled, large
@@ -75,7 +75,7 @@ def nothing_is_accepted(_run: Result) -> bool:
     return False
 
 
-def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1) -> Retest:
+def retest(bug: Entry, where: RunTarget, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1) -> Retest:
     """Run the schedule of a known failure, and what else it takes to say that it is gone.  Raises BadInput.
 
     It is one `among` so many failures that the command tests, which share a limit of nearby schedules.
@@ -100,7 +100,7 @@ def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accept
     return result
 
 
-def stored_plan_obstacles(plan: Plan, where: Where) -> list[str]:
+def stored_plan_obstacles(plan: Plan, where: RunTarget) -> list[str]:
     """Return why a stored plan cannot run.  A bundled campaign may need a claim that the subject has given up."""
     obstacles = plan_obstacles(plan, where.backend, where.subject)
     if plan.campaign in bundled() | large():
@@ -108,7 +108,7 @@ def stored_plan_obstacles(plan: Plan, where: Where) -> list[str]:
     return obstacles
 
 
-def _in_simulator(bug: Entry, plan: Plan, where: Where, is_accepted: IsAccepted, among: int) -> Retest:
+def _in_simulator(bug: Entry, plan: Plan, where: RunTarget, is_accepted: IsAccepted, among: int) -> Retest:
     own = execute(plan, backend=where.backend, subject=where.subject)
     if bug.is_shown(own.verdict):
         return Retest("shows", own)
@@ -134,7 +134,7 @@ def _other_problem(run: Result, is_accepted: IsAccepted) -> Retest | None:
 
 
 def try_nearby(
-    bug: Entry, own: Result, where: Where, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1
+    bug: Entry, own: Result, where: RunTarget, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1
 ) -> Retest:
     """Go on after `own`, a simulated run of the bug's schedule, has not shown it.  The first failed try ends this."""
     if bug.trace_hash is not None and own.trace_hash == bug.trace_hash:
@@ -165,7 +165,7 @@ def _has_passed_its_checkers(bug: Entry, run: Result) -> bool:
     return not bug.is_shown(run.verdict) and decided.issuperset(map(checker_of, bug.anomalies))
 
 
-def run_if_possible(plan: Plan, where: Where, *, repeat: bool = True) -> Result | None:
+def run_if_possible(plan: Plan, where: RunTarget, *, repeat: bool = True) -> Result | None:
     """Run a plan that the harness has derived from another one.  Return None if it cannot run."""
     try:
         check_plan(plan, "")

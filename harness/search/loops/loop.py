@@ -36,7 +36,7 @@ from shlex import quote
 from typing import Any, NamedTuple
 
 from harness.backends.registry import has_virtual_time, obstacle_here
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.outcome.outcome import LeftOut, Lost, WhyLost, outcome_of
 from harness.outcome.rules import RULES, tries_of
 from harness.outcome.seed_result import SeedResult, left_out
@@ -435,7 +435,7 @@ class Loop:
                 self._totals.abandoned.append(job.name)
 
 
-def _on_real_nodes(where: Where) -> str:
+def _on_real_nodes(where: RunTarget) -> str:
     """Say why the sweep has stopped, and give the command for real nodes if this machine can run them."""
     stopped = "the sweep has stopped, because virtual time refused the same thing twice"
     real = "docker" if where.subject.compose else "local"

@@ -11,7 +11,7 @@ from itertools import count
 
 from faults.partial.cases import RolePair
 from faults.partial.runs import CaseList, are_met, list_of
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import Campaign
 from harness.search.scheduling.shard import WHOLE, Shard
 
@@ -28,7 +28,9 @@ class ListWalk:
     """The latest seed that was given out."""
 
     @classmethod
-    def of(cls, campaign: Campaign, where: Where, first_seed: int, *, resumed_at: int | None = None) -> ListWalk | None:
+    def of(
+        cls, campaign: Campaign, where: RunTarget, first_seed: int, *, resumed_at: int | None = None
+    ) -> ListWalk | None:
         """Begin with the first pass from `first_seed` on, or else at `resumed_at`.  Other campaigns get None."""
         if not campaign.walks_list:
             return None

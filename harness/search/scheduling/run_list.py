@@ -23,7 +23,7 @@ from dataclasses import dataclass, field, replace
 from itertools import count
 from statistics import mean, median
 
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.outcome.ledger import Ledger
 from harness.outcome.outcome import outcome_of
 from harness.outcome.seed_result import SeedResult
@@ -46,7 +46,7 @@ class Turn:
     """Seeds of one campaign that run together.  `runs` is None until they have ended, and is kept only for a sample."""
 
     progress: CampaignProgress
-    where: Where
+    where: RunTarget
     seeds: list[int]
     seems_deterministic: bool
     is_own: bool = True

@@ -35,7 +35,7 @@ from harness.fit.availability import single_node
 from harness.fit.availability.service_stops import why_service_may_stop
 from harness.fit.cluster.pace import slower_round_s
 from harness.fit.draws import size
-from harness.fit.fit import Where, fault_kinds, plan_for
+from harness.fit.fit import RunTarget, fault_kinds, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.actions import count_actions
 from harness.outcome.attacks import attacks_in
@@ -92,7 +92,7 @@ ANSWERED_MIN = 20
 def run_seed(
     campaign: Campaign,
     seed: int,
-    where: Where,
+    where: RunTarget,
     store: Path | None,
     *,
     keep_all: bool = False,
@@ -177,7 +177,7 @@ def run_seed(
     return replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
 
 
-def _compare_with_accepted(outcome: Result, where: Where, accepted: AcceptedBugs | None) -> tuple[Judgement, float]:
+def _compare_with_accepted(outcome: Result, where: RunTarget, accepted: AcceptedBugs | None) -> tuple[Judgement, float]:
     """Return the judgement and the time that it took, which is 0 if there was nothing to compare."""
     if accepted is None or not accepted.bugs or not symptoms_of(outcome.plan, outcome.verdict):
         return Judgement("", outcome, []), 0.0
@@ -220,7 +220,7 @@ def _cost_of_operation(outcome: Result, cost_s: float) -> float | None:
     return cost_s / answered if answered >= ANSWERED_MIN else None
 
 
-def _with_claims(result: SeedResult, outcome: Result, where: Where) -> SeedResult:
+def _with_claims(result: SeedResult, outcome: Result, where: RunTarget) -> SeedResult:
     claims, facts = claims_of(where.subject), facts_of_run(outcome, result.kinds)
     return replace(
         result,
@@ -241,7 +241,7 @@ class _Tries:
     """The tries of one plan, and the directory of the last try.  A problem of the store changes no verdict."""
 
     plan: Plan
-    where: Where
+    where: RunTarget
     store: Path | None
     repeated: list[Try]
     """The tries that another one has followed."""
@@ -289,7 +289,7 @@ class _Tries:
 
 
 def _execute_or_clear_up(
-    plan: Plan, where: Where, directory: RunDirectory | None, store: Path | None, *, sampled: bool
+    plan: Plan, where: RunTarget, directory: RunDirectory | None, store: Path | None, *, sampled: bool
 ) -> Result:
     """Run the plan.  If there is no verdict, leave no run in the store; of an interrupted run, keep the logs."""
     started = time.monotonic()
@@ -321,7 +321,7 @@ def _execute_or_clear_up(
 def run_batch(
     campaign: Campaign,
     seeds: Sequence[int],
-    where: Where,
+    where: RunTarget,
     store: Path | None,
     keep_all: bool,
     count: bool = True,
@@ -362,7 +362,7 @@ def run_batch(
     return results
 
 
-def count_result(store: Path, campaign: str, where: Where, result: SeedResult, fingerprint: str = "") -> str | None:
+def count_result(store: Path, campaign: str, where: RunTarget, result: SeedResult, fingerprint: str = "") -> str | None:
     """Count a run that is not stored.  Return the reason if that fails."""
     run = Counted(
         campaign=campaign,

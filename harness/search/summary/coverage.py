@@ -19,7 +19,7 @@ from checkers.service.assertions import add_sometimes, never_satisfied
 from faults.partial.cases import RolePair
 from harness.backends.support import Support, for_any_kind
 from harness.explain.program_log import first_tracebacks
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.outcome import listed
 from harness.outcome.listed import ListedTally
@@ -112,7 +112,7 @@ class Coverage(msgspec.Struct):
     """How far the runs have come in the list of partial faults, by backend."""
     talking_roles: set[RolePair] = set()
 
-    def add(self, campaign: str, where: Where, result: SeedResult) -> None:
+    def add(self, campaign: str, where: RunTarget, result: SeedResult) -> None:
         """Count a run."""
         self._use(where)
         runs = self.runs[where.backend]
@@ -142,7 +142,7 @@ class Coverage(msgspec.Struct):
             self.kinds.update(result.kinds)
             self._count_actions(dict.fromkeys(result.untested_actions, 1))
 
-    def skip(self, campaign: str, where: Where, reason: str) -> None:
+    def skip(self, campaign: str, where: RunTarget, reason: str) -> None:
         self._use(where)
         self.skipped.setdefault(campaign, reason)
 
@@ -337,7 +337,7 @@ class Coverage(msgspec.Struct):
         self.runs.setdefault(backend, {})
         self._allow(impossible)
 
-    def _use(self, where: Where) -> None:
+    def _use(self, where: RunTarget) -> None:
         self.subjects.add(where.subject.name)
         if where.backend not in self.runs:
             self.runs[where.backend] = {}

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 import msgspec
 
-from harness.fit.fit import SIMULATOR, Where
+from harness.fit.fit import SIMULATOR, RunTarget
 from harness.fit.runnable.obstacles import situations_for
 from harness.outcome.conclusion import SEEDS_TO_REACH as SEEDS_TO_REACH
 from harness.outcome.conclusion import conclude
@@ -303,7 +303,7 @@ def _seed_lines(results: Iterable[SeedResult], prefix: str) -> Iterator[str]:
         yield f"{prefix}{noun} {listed}: {failure}"
 
 
-def count_situations(campaign: Campaign, results: Iterable[SeedResult], where: Where = SIMULATOR) -> dict[str, int]:
+def count_situations(campaign: Campaign, results: Iterable[SeedResult], where: RunTarget = SIMULATOR) -> dict[str, int]:
     """Return how many of the results reached each situation that the campaign requires."""
     reached = Counter(name for result in results for name in result.situations)
     return {name: reached[name] for name in situations_for(campaign, where)}

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from checkers.history import FaultEntry, NodeEvent
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
@@ -197,5 +197,5 @@ def test_no_byzantine_time_keeps_a_write_from_replacing_what_its_node_has_shown(
 def test_only_a_subject_that_offers_timestamps_is_judged(tmp_path, offers):
     subject = a_program(tmp_path, "async def start(node): ...", type="lwwregister", toml=offers)
     campaign = read_campaign(bundled()["later-writes"])
-    plan = plan_for(campaign, 0, Where("sim", read_subject(subject)), source="test")
+    plan = plan_for(campaign, 0, RunTarget("sim", read_subject(subject)), source="test")
     assert (CHECKER in [check.name for check in plan.checks]) == bool(offers)

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from harness.cli.parser import main
 from harness.explain.untested import untested
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
@@ -49,7 +49,7 @@ def verdict_of(folder, at_add, *, faults=(POWER_LOSS,), load_s=1, **of_plan):
         "faults": [{**fault, "required": True} for fault in faults],
     }
     campaign = campaign_from({"name": "x", "shows": "x", **tables}, source="x")
-    plan = replace(plan_for(campaign, 0, Where("sim", subject), source="x"), **of_plan)
+    plan = replace(plan_for(campaign, 0, RunTarget("sim", subject), source="x"), **of_plan)
     return execute(plan, subject=subject).verdict
 
 

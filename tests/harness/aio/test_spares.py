@@ -4,7 +4,7 @@ import pytest
 
 import knhk
 from harness.backends.simulator.aio import launcher
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from tests.further_cases import nightly
@@ -80,7 +80,7 @@ def program(tmp_path, monkeypatch):
 def run(subject, seed, campaign=CAMPAIGN):
     """Return the trace's hash of a valid run, and what the lives have shown."""
     subject = read_subject(subject)
-    result = execute(plan_for(campaign, seed, Where("sim", subject), source="-"), subject=subject)
+    result = execute(plan_for(campaign, seed, RunTarget("sim", subject), source="-"), subject=subject)
     lines = [event.data["text"] for event in result.history.events if getattr(event, "name", "") == "log"]
     assert result.verdict.validity == "valid", result.verdict
     return result.trace_hash, [line for line in lines if line.startswith("shown")]

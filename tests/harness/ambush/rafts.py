@@ -5,7 +5,7 @@ import tomllib
 from msgspec.structs import replace
 
 from faults.ambush_script import LeaderTerm
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.limits import SECOND
@@ -32,7 +32,7 @@ def raft(directory, *, bug="", binary=False):
 
 
 def ambush_plan(subject, seed, campaign="swarm-ambush", backend="sim"):
-    return plan_for(read_campaign(bundled()[campaign]), seed, Where(backend, subject), source="test")
+    return plan_for(read_campaign(bundled()[campaign]), seed, RunTarget(backend, subject), source="test")
 
 
 def scripted(subject, scenes, count):

@@ -7,7 +7,7 @@ from checkers.history import Complete, FaultEvent
 from harness.backends.simulator.kind import CLASSES
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import execute
 from harness.run.records.header import header_for
@@ -64,7 +64,7 @@ def test_a_failure_shrinks_to_a_few_ordinary_steps(tmp_path):
     seeds = (12, *range(40))  # 12 is known to find the bug; the others run only if it no longer does
     runs = (execute(ambush_plan(subject, seed), subject=subject, repeat=False) for seed in seeds)
     run = next(run for run in runs if run.verdict.validity == "invalid")
-    smallest = find_smallest(run.plan, failing_anomalies(run.verdict), where=Where(subject=subject), budget_s=120)
+    smallest = find_smallest(run.plan, failing_anomalies(run.verdict), where=RunTarget(subject=subject), budget_s=120)
     assert not is_reactive(smallest.outcome.plan)
     assert size(smallest.outcome.plan) <= 12
 

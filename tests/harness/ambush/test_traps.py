@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from checkers.history import FaultEvent
 from faults.roles import Role
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.run.execution import execute
 from harness.run.reactive.ambush import NO_MESSAGES
 from harness.search.seeds.seed import run_seed
@@ -50,5 +50,5 @@ def test_a_role_gets_only_the_faults_that_it_allows(tmp_path):
 
 def test_nodes_that_send_each_other_nothing_are_skipped_and_not_unknown():
     subject = replace(read_subject(ROOT / "docs/examples/unique-ids/subject.toml"), networked=True)
-    result = run_seed(campaign("swarm-traps"), 0, Where("sim", subject), None)
+    result = run_seed(campaign("swarm-traps"), 0, RunTarget("sim", subject), None)
     assert result.lacking == [NO_MESSAGES]

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 import knhk
 from checkers.jepsen.export import edn_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.run.execution import execute
@@ -25,7 +25,7 @@ def round_trip(tmp_path):
     """Return a function that gives the anomalies of a run and those of its export; without any, the validity."""
 
     def both(subject, campaign, model, *, seed=0, **options):
-        run = execute(plan_for(campaign, seed, Where("sim", subject), source="test"), subject=subject, repeat=False)
+        run = execute(plan_for(campaign, seed, RunTarget("sim", subject), source="test"), subject=subject, repeat=False)
         (tmp_path / "h.edn").write_text("\n".join(edn_lines(run.evidence)) + "\n")
         checked = knhk.check(tmp_path / "h.edn", model, **options)
         in_run = {anomaly.name for result in run.verdict.results for anomaly in result.anomalies}

@@ -14,7 +14,7 @@ from harness.backends.local.disk_image import DiskImage, disk_images
 from harness.backends.local.file_limits import limit_files
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers, remove_run_directory
 from harness.backends.real.disk_copy import DiskCopy
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.support.errors import HostError
 from tests.harness.namespaces.test_servers import until
@@ -113,7 +113,7 @@ input(f"{home}\\n")
 def test_without_root_a_power_loss_is_skipped_with_the_reason(monkeypatch):
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(disks, "disk_images", disk_images.__wrapped__)
-    reason, remedy = fault_support(Where("local"))["power loss"].split("; ")
+    reason, remedy = fault_support(RunTarget("local"))["power loss"].split("; ")
     assert reason == "power loss needs disk images: only root can mount them"
     assert 'sudo env "PATH=$PATH"' in remedy
 

@@ -17,7 +17,7 @@ from harness.backends.local import leftovers
 from harness.backends.local.processes import OWNER, owner_of, started_at, with_variable
 from harness.backends.maelstrom import control
 from harness.backends.maelstrom.storm import MESSAGES_PER_S, RESERVE, StormWatch
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
 from harness.plan.limits import SECOND
@@ -66,7 +66,7 @@ node._receive = watch
 
 def run(subject, faults="", *, nodes=2, seconds=1.0, deadline_s=20, timeout_ms=5000):
     text = CAMPAIGN.format(faults=faults, nodes=nodes, seconds=seconds, deadline_s=deadline_s, timeout_ms=timeout_ms)
-    plan = plan_for(parse_campaign(text.encode(), source="x"), 0, Where("local", subject), source="x")
+    plan = plan_for(parse_campaign(text.encode(), source="x"), 0, RunTarget("local", subject), source="x")
     plan = replace(plan, quiet=None)  # a test waits only until the nodes are equal
     assert plan_obstacles(plan, "local", subject) == []
     return execute(plan, backend="local", subject=subject)

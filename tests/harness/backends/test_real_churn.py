@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from checkers.history import FaultEvent
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
 from harness.plan.plan import Plan
@@ -32,7 +32,7 @@ def plan(subject: Subject, faults: str, cluster: str, seconds: float = 4.0) -> P
     workloads = [{{ type = "gset", rate = 20 }}]
     faults = [{faults}]
     """
-    return plan_for(parse_campaign(text.encode(), source="x"), 0, Where("local", subject), source="x")
+    return plan_for(parse_campaign(text.encode(), source="x"), 0, RunTarget("local", subject), source="x")
 
 
 def a_class(directory: Path, name: str, more: str = "") -> Subject:

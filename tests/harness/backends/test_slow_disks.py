@@ -11,7 +11,7 @@ import pytest
 
 import knhk
 from harness.backends.local.slow_syncs import SlowSyncs, strace, why_no_slow_disk
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.support.errors import BadInput, HostError
 from harness.support.places import ROOT
@@ -82,7 +82,7 @@ def test_without_strace_the_fault_is_skipped_with_the_reason(tmp_path, monkeypat
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr("harness.backends.local.slow_syncs.strace", strace.__wrapped__)
     monkeypatch.setattr("harness.backends.local.disks.why_no_power_loss", lambda: None)
-    assert fault_support(Where("local"))["slow disk"] == "a slow disk needs strace: not there"
+    assert fault_support(RunTarget("local"))["slow disk"] == "a slow disk needs strace: not there"
 
 
 @pytest.mark.parametrize(

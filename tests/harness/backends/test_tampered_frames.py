@@ -6,7 +6,7 @@ import pytest
 
 import knhk
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -101,7 +101,9 @@ def test_a_late_replay_finds_what_a_duplicate_does_not(on):
 def test_the_campaigns_need_the_claim_and_are_skipped_over_tcp(on, campaign):
     with pytest.raises(knhk.Unsupported, match=r'tolerates = \["byzantine"\]'):
         knhk.run(campaign, **on("Node", claim=""))
-    reasons = campaign_obstacles(read_campaign(bundled()[campaign]), Where("local", transport="tcp"), source=campaign)
+    reasons = campaign_obstacles(
+        read_campaign(bundled()[campaign]), RunTarget("local", transport="tcp"), source=campaign
+    )
     assert any("tcp" in reason for reason in reasons)
 
 

@@ -11,7 +11,7 @@ import knhk
 from faults.kinds.twin_scenes import Scene
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan, byzantine_seats
@@ -114,7 +114,7 @@ def test_a_plan_from_before_scenes_is_stored_and_replayed_as_then():
 
 def test_the_swarm_has_f_twins_and_is_skipped_without_the_claim():
     swarm = read_campaign(bundled_file("swarm-twins"))
-    plans = [plan_for(swarm, seed, Where(), source="x", outline=True) for seed in range(60)]
+    plans = [plan_for(swarm, seed, RunTarget(), source="x", outline=True) for seed in range(60)]
     assert {(plan.cluster.nodes, len(byzantine_seats(plan))) for plan in plans} == {(4, 1), (7, 2)}
     with pytest.raises(knhk.Unsupported, match="tolerates"):
         knhk.run("swarm-twins", subject=EXAMPLES / "gossip-log" / "subject.toml")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import read_campaign
 from harness.subjects.maelstrom.command_line import SWITCHES, WITH_VALUE, read_line
 from harness.subjects.maelstrom.template import campaign_text, left_out, subject_text
@@ -30,7 +30,7 @@ def project(tmp_path, monkeypatch):
 
 def planned(line):
     assert main(["init", "--maelstrom", line]) == 0
-    return plan_for(read_campaign(CAMPAIGN), 0, Where("sim", read_subject(Path("subject.toml"))), source="test")
+    return plan_for(read_campaign(CAMPAIGN), 0, RunTarget("sim", read_subject(Path("subject.toml"))), source="test")
 
 
 def test_the_line_of_the_guide_gives_its_test(project):
@@ -146,7 +146,7 @@ def test_only_transactions_have_keys():
     planned(START)
     CAMPAIGN.write_text(CAMPAIGN.read_text() + "keys = 2\n")
     with pytest.raises(BadInput, match=r"workloads\[0\].keys: is for transactions"):
-        plan_for(read_campaign(CAMPAIGN), 0, Where("sim", read_subject(Path("subject.toml"))), source="test")
+        plan_for(read_campaign(CAMPAIGN), 0, RunTarget("sim", read_subject(Path("subject.toml"))), source="test")
 
 
 @pytest.mark.parametrize(("limit_s", "interval_s"), [(1, 10), (15, 10), (20, 10), (30, 10), (60, 10), (7, 0.3), (5, 1)])

@@ -9,7 +9,7 @@ from harness.backends.namespaces import lost_replies
 from harness.backends.namespaces.doctor import nftables
 from harness.cli.parser import main
 from harness.fit.cluster import images
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
@@ -49,7 +49,7 @@ def test_a_simulated_server_without_its_image_gets_one_warning(
     file = Path("subject.toml")
     file.write_text(f'image = "my-image"\n{file.read_text()}')
     for seed in range(2):
-        plan_for(read_campaign(bundled()["opening-partition"]), seed, Where("sim", read_subject(file)), source="c")
+        plan_for(read_campaign(bundled()["opening-partition"]), seed, RunTarget("sim", read_subject(file)), source="c")
     assert capsys.readouterr().err.count("in place of the image: my-image is missing") == (0 if is_there else 1)
 
 

@@ -14,7 +14,7 @@ from checkers.verdict import no_final_read
 from harness.cli.parser import main
 from harness.dev.launcher import LAUNCHER
 from harness.fit.checks import long_wait
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.nightly import night
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import read_campaign
@@ -69,7 +69,9 @@ def test_the_lines_paths_and_pages_about_a_failing_program(knhk: Knhk, tmp_path:
 @pytest.mark.parametrize("name", ["all-types", "halves"])
 def test_the_notes_on_how_a_campaign_was_fitted(knhk: Knhk, name: str) -> None:
     knhk("init --template server")
-    plan = plan_for(read_campaign(bundled()[name]), 0, Where("local", read_subject(Path("subject.toml"))), source=name)
+    plan = plan_for(
+        read_campaign(bundled()[name]), 0, RunTarget("local", read_subject(Path("subject.toml"))), source=name
+    )
     assert plan.fitted
     assert words_of_the_mesh("\n".join([plan.shows, *plan.fitted])) == set()
 
@@ -82,7 +84,7 @@ def test_a_maelstrom_program_runs_over_no_transport(knhk: Knhk) -> None:
     knhk("init --template maelstrom")
     campaign = read_campaign(bundled()["opening-partition"])
     for subject, transport in ((read_subject(Path("subject.toml")), ""), (REFERENCE, "quic")):
-        plan = plan_for(campaign, 0, Where("local", subject), source=campaign.name)
+        plan = plan_for(campaign, 0, RunTarget("local", subject), source=campaign.name)
         assert transport_of(plan, "local", subject_entry(subject)) == transport
 
 

@@ -11,7 +11,7 @@ import pytest
 from harness.backends.containers.runner import engines
 from harness.backends.containers.tools import tool_options
 from harness.backends.docker.engine import connect
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.run.records.store import RunDirectory
@@ -63,7 +63,7 @@ def subject(tmp_path):
 
 
 def test_interrupted_drivers_are_no_failures_but_the_final_command_is(subject, tmp_path):
-    plan = plan_for(campaign_from(CAMPAIGN, source="own"), 0, Where("docker", subject), source="own")
+    plan = plan_for(campaign_from(CAMPAIGN, source="own"), 0, RunTarget("docker", subject), source="own")
     run = execute(plan, backend="docker", subject=subject, directory=RunDirectory(tmp_path / "run"))
 
     errors = {op.complete.error for op in run.evidence.operations if op.outcome == "info"}

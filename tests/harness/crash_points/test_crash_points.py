@@ -15,7 +15,7 @@ from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolate
 from harness.cli.parser import main
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles, plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -57,7 +57,7 @@ def plan_of(subject, disk, seed=0, seconds=3, rate=40):
         workloads=[{"type": "gset", "objects": 1, "clients": 2, "rate": rate, "reads": 0.1}],
         faults=[{"fault": "crash-points", "round_s": 0.15, "disk": disk}],
     )
-    return plan_for(campaign, seed, Where(subject=subject), source="x")
+    return plan_for(campaign, seed, RunTarget(subject=subject), source="x")
 
 
 def crashes_of(run):
@@ -99,7 +99,9 @@ def shrunk(directory, host, budget_s):
     plans = (plan_of(subject, "keep", seed, seconds=1, rate=20) for seed in range(SEEDS))
     runs = (execute(plan, subject=subject, repeat=False) for plan in plans)
     run = next(run for run in runs if run.verdict.validity == "invalid")
-    smallest = find_smallest(run.plan, failing_anomalies(run.verdict), where=Where(subject=subject), budget_s=budget_s)
+    smallest = find_smallest(
+        run.plan, failing_anomalies(run.verdict), where=RunTarget(subject=subject), budget_s=budget_s
+    )
     assert plan_obstacles(smallest.outcome.plan, "sim", subject) == []
     return smallest
 
@@ -144,7 +146,7 @@ def test_a_kill_before_a_call_prevents_it_and_one_after_it_prevents_the_next(tmp
 
 
 def test_the_bundled_campaign_crashes_the_reference_mesh_after_its_writes():
-    run = execute(plan_for(SWARM, 0, Where(), source="x"), repeat=False)
+    run = execute(plan_for(SWARM, 0, RunTarget(), source="x"), repeat=False)
     assert run.verdict.validity == "valid"
     assert sum("has written to its disk" in crash.what for crash in crashes_of(run)) >= 5
 
@@ -165,7 +167,7 @@ def test_a_sweep_skips_a_seed_whose_crashes_miss_the_only_site(tmp_path, capsys)
 
 
 def test_real_nodes_have_no_crash_points():
-    assert campaign_obstacles(SWARM, Where(backend="local"), source="x") == [
+    assert campaign_obstacles(SWARM, RunTarget(backend="local"), source="x") == [
         "the local backend has no crash point faults"
     ]
 
@@ -178,7 +180,7 @@ def test_only_the_roles_crash_that_allow_it(tmp_path, allowed, nodes, disk):
     roles = f"[roles.store]\nnodes = 1\nfaults = {json.dumps(allowed)}\n[roles.front]\nnodes = 2\nfaults = []"
     subject = read_subject(a_program(tmp_path, starting_with("pass"), toml=roles))
     campaign = knhk.campaign("x", workloads=[{"type": "gset"}], faults=[{"fault": "crash-points", "disk": "torn"}])
-    plan = plan_for(campaign, 0, Where(subject=subject), source="x")
+    plan = plan_for(campaign, 0, RunTarget(subject=subject), source="x")
     if nodes is None:
         assert '"kill"' in plan.unsuited
     else:

@@ -9,7 +9,7 @@ import knhk
 from harness.cli.parser import main
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import fingerprint, size, targets
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.outcome.evidence import facts_of_run
 from harness.outcome.evidence import tested_claims as claims_tested_by
 from harness.report.stored import explaining_first
@@ -54,7 +54,7 @@ def test_a_fork_is_found_and_comes_before_what_follows_from_it(tmp_path, variant
 def test_a_fork_shrinks_to_one_write(tmp_path):
     subject = class_file(tmp_path, "Forks")
     outcome = run(subject, KILL)
-    shrinker = Shrinker(outcome.plan, "decisions/fork", where=Where("sim", read_subject(subject)), stored=outcome)
+    shrinker = Shrinker(outcome.plan, "decisions/fork", where=RunTarget("sim", read_subject(subject)), stored=outcome)
     list(shrinker.steps())
     assert size(shrinker.plan) == 1
 

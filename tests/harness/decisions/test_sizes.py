@@ -7,7 +7,7 @@ from faults.kinds.failover import Failover
 from faults.kinds.leave import Leave
 from harness.cli.parser import main
 from harness.fit.cluster.byzantine_quorums import size_for, why_no_quorum_stays
-from harness.fit.fit import SIMULATOR, Where, plan_for
+from harness.fit.fit import SIMULATOR, RunTarget, plan_for
 from harness.plan.bundled import bundled, bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import byzantine_seats, nodes_under
@@ -35,7 +35,7 @@ def test_each_bundled_campaign_has_3f_plus_1_nodes_and_leaves_a_quorum(tmp_path)
     runnable = set()
     for name in bundled():
         for seed in range(8 if name.startswith("swarm") else 1):
-            plan = planned(name, Where("sim", subject), seed)
+            plan = planned(name, RunTarget("sim", subject), seed)
             if subject_obstacles(plan, subject):
                 continue
             runnable.add(name)
@@ -47,7 +47,7 @@ def test_each_bundled_campaign_has_3f_plus_1_nodes_and_leaves_a_quorum(tmp_path)
 
 
 def test_the_nodes_still_know_only_their_seeds(tmp_path):
-    plan = planned("opening-discovery", Where("sim", subject_of(tmp_path, offers=["discovery"])))
+    plan = planned("opening-discovery", RunTarget("sim", subject_of(tmp_path, offers=["discovery"])))
     assert (plan.cluster.nodes, plan.unsuited) == (4, "") and plan.cluster.seeds
 
 
@@ -55,15 +55,15 @@ def test_other_subjects_keep_their_sizes(tmp_path):
     assert not REFERENCE.has_byzantine_quorums
     for where, nodes in [
         (SIMULATOR, 3),
-        (Where("local"), 3),
-        (Where("sim", subject_of(tmp_path, tolerates=[])), 3),
-        (Where("sim", subject_of(tmp_path, nodes=5)), 5),
+        (RunTarget("local"), 3),
+        (RunTarget("sim", subject_of(tmp_path, tolerates=[])), 3),
+        (RunTarget("sim", subject_of(tmp_path, nodes=5)), 5),
     ]:
         assert planned("opening-partition", where).cluster.nodes == nodes
 
 
 def test_three_fixed_nodes_cannot_have_a_byzantine_one(tmp_path):
-    where = Where("sim", subject_of(tmp_path, nodes=3))
+    where = RunTarget("sim", subject_of(tmp_path, nodes=3))
     for name in ("opening-twins", "opening-altered-frames"):
         assert planned(name, where).unsuited == "the file of mine fixes 3 nodes, and a Byzantine node needs at least 4"
     assert not planned("opening-partition", where).unsuited
@@ -71,7 +71,7 @@ def test_three_fixed_nodes_cannot_have_a_byzantine_one(tmp_path):
 
 def test_a_leaving_node_and_a_byzantine_one_are_too_many_for_four(tmp_path):
     subject = subject_of(tmp_path, tolerates=["byzantine", "leaves"])
-    twins, leave = (planned(name, Where("sim", subject)) for name in ("opening-twins", "opening-leave"))
+    twins, leave = (planned(name, RunTarget("sim", subject)) for name in ("opening-twins", "opening-leave"))
     (byzantine,) = byzantine_seats(twins)
     for node, is_too_much in [(byzantine, False), ((byzantine + 1) % 4, True)]:
         leaving = replace(leave.faults[0], fault=replace(leave.faults[0].fault, nodes=(node,)))

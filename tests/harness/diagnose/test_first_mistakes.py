@@ -13,7 +13,7 @@ from harness.cli.parser import main
 from harness.diagnose.check_subject import adapter
 from harness.diagnose.check_subject.slow_checks import slow_check_notes
 from harness.explain.hints import hint_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
 from harness.run.extra_runs import failed_start
@@ -96,7 +96,7 @@ def knhk(capsys):
 
 
 def run_short(seed=0, **options):
-    where = Where("sim", read_subject(Path("subject.toml")))
+    where = RunTarget("sim", read_subject(Path("subject.toml")))
     plan = plan_for(read_campaign(Path("short.toml")), seed, where, source="short")
     return execute(plan, subject=where.subject, **options)
 

@@ -12,7 +12,7 @@ from faults.kinds.dns import Dns
 from harness.backends.dns.service import NO_LOOK_UPS
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
 from harness.fit.checks import dns_caches
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
@@ -142,12 +142,12 @@ def test_a_node_can_start_while_look_ups_fail(tmp_path):
 )
 def test_the_opening(tmp_path, no_caches, campaign, variant, is_found):
     subject = subject_of(tmp_path, variant)
-    plan = plan_for(read_campaign(bundled_file(campaign)), 0, Where("sim", subject), source=campaign)
+    plan = plan_for(read_campaign(bundled_file(campaign)), 0, RunTarget("sim", subject), source=campaign)
     assert bool(anomalies(execute(plan, subject=subject, repeat=False))) == is_found
 
 
 def test_the_list_of_partial_faults_lets_the_lookups_of_one_name_fail(tmp_path):
-    campaign, where = read_campaign(bundled_file("partial-faults")), Where("sim", subject_of(tmp_path, "correct"))
+    campaign, where = read_campaign(bundled_file("partial-faults")), RunTarget("sim", subject_of(tmp_path, "correct"))
     for seed in range(100):
         plan = plan_for(campaign, seed, where, source="partial-faults")
         lookups = [one.id for one in plan.faults if one.fault == Dns(nodes=(1,), of=(0,))]
@@ -159,7 +159,7 @@ def test_the_list_of_partial_faults_lets_the_lookups_of_one_name_fail(tmp_path):
 
 @pytest.mark.parametrize(("word", "name"), [(word, name) for word, claim in TOLERANCES.items() for name in claim.runs])
 def test_the_short_run_of_a_claim_is_skipped_without_its_word(tmp_path, word, name):
-    where = Where("sim", subject_of(tmp_path, "correct", tolerates=""))
+    where = RunTarget("sim", subject_of(tmp_path, "correct", tolerates=""))
     obstacles = campaign_obstacles(read_campaign(bundled_file(name)), where, source=name)
     assert f'store does not have tolerates = ["{word}"] in its file' in obstacles
 

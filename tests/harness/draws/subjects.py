@@ -1,7 +1,7 @@
 import shutil
 from pathlib import Path
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.subjects.subject import read_subject
 from tests.harness.search.test_swarms import campaign
 
@@ -19,7 +19,7 @@ faults = ["pause"]
 def box(folder, options="{}", type="gset"):
     shutil.copy(Path(__file__).with_name("box.py"), folder)
     (folder / "box.toml").write_text(BOX.format(type=type, options=options))
-    return Where("sim", read_subject(folder / "box.toml"))
+    return RunTarget("sim", read_subject(folder / "box.toml"))
 
 
 def plans(name, where, seeds, outline=True):

@@ -5,7 +5,7 @@ import pytest
 
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
-from harness.fit.fit import SIMULATOR, Where, plan_for
+from harness.fit.fit import SIMULATOR, RunTarget, plan_for
 from harness.plan.check import check_plan
 from harness.plan.plan import Plan, encode_plan
 from harness.plan.settings import MESH_CHOICES, Setting, chosen_options
@@ -71,7 +71,7 @@ def test_each_setting_of_the_mesh_is_drawn_and_leaves_a_plan_that_can_be_stored(
         check_plan(plan, "drawn")
         for setting in plan.settings:
             check_plan(with_usual_setting(setting, plan), "shrunk")
-    assert not any(plan.settings for plan in plans("swarm-gossip", Where("local"), 6))
+    assert not any(plan.settings for plan in plans("swarm-gossip", RunTarget("local"), 6))
 
 
 @pytest.mark.parametrize("seed", [1675, 3078, 5329])

@@ -3,7 +3,7 @@
 import pytest
 
 from harness.explain.schedule import schedule_lines
-from harness.fit.fit import SIMULATOR, Where
+from harness.fit.fit import SIMULATOR, RunTarget
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.search.seeds.seed import run_seed
 from harness.subjects.subject import read_subject
@@ -29,7 +29,7 @@ def hotstuff(tmp_path, monkeypatch):
         (tmp_path / f"{tmp_path.name}.py").write_text(REPLICA.format(line=line))
         text = (EXAMPLES / "hotstuff/subject.toml").read_text()
         (tmp_path / "subject.toml").write_text(text.replace("hotstuff.replica:Replica", f"{tmp_path.name}:Node") + keys)
-        return Where("sim", read_subject(tmp_path / "subject.toml"))
+        return RunTarget("sim", read_subject(tmp_path / "subject.toml"))
 
     return with_line
 

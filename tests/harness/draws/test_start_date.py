@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 import knhk
 from harness.explain.conditions import condition_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
@@ -51,22 +51,22 @@ def date_of(unix_s):
 
 def test_seeds_draw_each_year_and_change_nothing_else():
     campaign = knhk.campaign("x", **SHORT)
-    plans = [plan_for(campaign, seed, Where(), source="x", outline=True) for seed in range(60)]
+    plans = [plan_for(campaign, seed, RunTarget(), source="x", outline=True) for seed in range(60)]
     assert {plan.start_date.year for plan in plans} == set(range(FIRST_DATE.year, LAST_DATE.year + 1))
     campaign = read_campaign(bundled()["registers"])
-    plan, undated = plan_for(campaign, 1, Where(), source="x"), compile_campaign(campaign, 1, source="x")
+    plan, undated = plan_for(campaign, 1, RunTarget(), source="x"), compile_campaign(campaign, 1, source="x")
     assert (plan.operations, plan.faults) == (undated.operations, undated.faults)
 
 
 def test_real_nodes_and_native_servers_get_no_date(tmp_path):
     campaign = knhk.campaign("x", **SHORT)
     server = read_subject(a_program(tmp_path, "def command(node):\n    return ['true']\nclass Client: ...\n"))
-    for where in (Where("local"), Where("sim", server)):
+    for where in (RunTarget("local"), RunTarget("sim", server)):
         assert plan_for(campaign, 1, where, source="x").start_date == FIRST_DATE
 
 
 def test_a_stored_plan_keeps_its_date(tmp_path):
-    plan, file = plan_for(knhk.campaign("x", **SHORT), 1, Where(), source="x"), tmp_path / "plan.json"
+    plan, file = plan_for(knhk.campaign("x", **SHORT), 1, RunTarget(), source="x"), tmp_path / "plan.json"
     for day, is_written in ((date(2031, 5, 17), True), (FIRST_DATE, False)):
         file.write_bytes(encode_plan(replace(plan, start_date=day)))
         assert ("start_date" in file.read_text()) == is_written
@@ -81,7 +81,7 @@ def test_a_stored_plan_keeps_its_date(tmp_path):
 def test_the_smallest_schedule_names_the_date_only_if_the_failure_needs_it(tmp_path, from_s, needs_date):
     (tmp_path / f"forgets_{from_s}.py").write_text(FORGETS % from_s)
     (tmp_path / "subject.toml").write_text(f'name = "s"\npython = "forgets_{from_s}:Node"\ntypes = ["gset"]')
-    where = Where("sim", read_subject(tmp_path / "subject.toml"))
+    where = RunTarget("sim", read_subject(tmp_path / "subject.toml"))
     plan = plan_for(knhk.campaign("x", **SHORT), 1, where, source="x")
     lost = execute(plan, subject=where.subject).verdict.results
     target = next(f"{result.checker}/{anomaly.name}" for result in lost for anomaly in result.anomalies)

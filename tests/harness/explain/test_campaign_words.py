@@ -7,13 +7,13 @@ from msgspec.structs import replace
 
 from harness.explain.campaign_words import OWN, TOPICS, campaign_lines
 from harness.fit.checks.guarantee import guarantee
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
 
 SUBJECT = read_subject(Path(__file__).resolve().parents[3] / "docs/examples/async-set/subject.toml")
-WHERE = Where("sim", SUBJECT)
+WHERE = RunTarget("sim", SUBJECT)
 
 
 def test_the_guarantee_stands_once_and_each_campaign_says_what_it_does():

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from faults.roles import Role
 from harness.explain.render import verdict_lines
 from harness.explain.show import explanation
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import encode_plan
@@ -24,7 +24,7 @@ ROLE = Role(name="log", nodes=(0, 1, 2, 3))
 
 def test_no_text_of_a_failed_run_has_the_number_of_a_node(tmp_path):
     subject = read_subject(HASTY)
-    plan = plan_for(read_campaign(bundled()["power-cuts"]), 0, Where("sim", subject), source="own")
+    plan = plan_for(read_campaign(bundled()["power-cuts"]), 0, RunTarget("sim", subject), source="own")
     assert b"names" not in encode_plan(replace(plan, roles=(ROLE,)))
 
     named = replace(plan, roles=(replace(ROLE, names=("north", "east", "west", "south")),))

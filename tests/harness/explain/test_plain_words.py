@@ -15,7 +15,7 @@ from harness.cli.parser import build_parser, main
 from harness.explain.program_log import traceback_lines
 from harness.explain.render import is_repeated
 from harness.explain.schedule import fingerprint, folded
-from harness.fit.fit import SIMULATOR, Where, plan_for
+from harness.fit.fit import SIMULATOR, RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.report.write import write_report
@@ -79,7 +79,7 @@ def test_a_first_run_says_in_one_line_what_applies(tmp_path, capsys):
 
 
 def test_a_fitted_campaign_names_its_claim():
-    where = Where("sim", read_subject(EXAMPLES / "async-set" / "subject.toml"))
+    where = RunTarget("sim", read_subject(EXAMPLES / "async-set" / "subject.toml"))
     shows = plan_for(read_campaign(bundled()["halves"]), 0, where, source="halves").shows
     assert "each gset converges to the result of its acknowledged writes" in shows
 

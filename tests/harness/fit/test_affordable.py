@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.load.affordable import RATE_MIN, slowdown_of_commands, with_affordable_load
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
@@ -17,7 +17,7 @@ def bundled(name):
 def test_a_costly_server_gets_fewer_operations_and_the_same_faults(tmp_path):
     subject = read_subject(tiny_subject(tmp_path, "correct"))
     usual, cheap, costly, very_costly = (
-        plan_for(bundled("kills"), 1, Where("sim", subject, operation_s=cost_s), source="kills")
+        plan_for(bundled("kills"), 1, RunTarget("sim", subject, operation_s=cost_s), source="kills")
         for cost_s in (0, 0.0001, 0.005, 10)
     )
     assert cheap == usual

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from faults.kinds.link import Link
-from harness.fit.fit import SIMULATOR, Where, plan_for
+from harness.fit.fit import SIMULATOR, RunTarget, plan_for
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.plan.network import poor_links
@@ -87,7 +87,7 @@ def test_our_backlog_uses_up_no_deadline(tmp_path, takes_s, awaits_backlog, pass
     file.write_text(f"{keys}\noptions.takes_s = {takes_s}")
     load = {"type": "gset", "objects": 1, "rate": 40, "clients": 40}
     tables = {"name": "x", "shows": "-", "cluster": {"nodes": 1}, "load": {"duration_s": 3}, "workloads": [load]}
-    where = Where("sim", read_subject(file))
+    where = RunTarget("sim", read_subject(file))
     plan = plan_for(campaign_from(tables, source="-"), 0, where, source="-")
     assert plan.awaits_backlog
     verdict = execute(replace(plan, awaits_backlog=awaits_backlog), subject=where.subject).verdict

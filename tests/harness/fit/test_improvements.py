@@ -1,6 +1,6 @@
 """A change of the subject's file is proposed only if it lets skipped campaigns run."""
 
-from harness.fit.fit import SIMULATOR, Where
+from harness.fit.fit import SIMULATOR, RunTarget
 from harness.fit.runnable.improvements import improvements
 from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.plan.bundled import bundled
@@ -15,7 +15,7 @@ SKIPPED = [bundled()[name] for name in ("deposed-leader", "forgers")]
 def where_for(tmp_path, lines):
     (tmp_path / "adapter.py").write_text(PROGRAM)
     (tmp_path / "mine.toml").write_text(f'name = "mine"\nadapter = "adapter.py"\n{lines}\n')
-    return Where("sim", read_subject(tmp_path / "mine.toml"))
+    return RunTarget("sim", read_subject(tmp_path / "mine.toml"))
 
 
 def test_following_the_advice_lets_the_named_campaigns_run(tmp_path):

@@ -1,7 +1,7 @@
 """`long-outage` keeps each role away in turn, early in a simulated sweep."""
 
 from faults.kinds import kind_of
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
@@ -17,7 +17,7 @@ roles.database = { load = false }
 def shop(folder, roles=ROLES, backend="sim"):
     (folder / "shop.py").write_text("async def start(node): ...\n")
     (folder / "subject.toml").write_text(f'name = "shop"\nadapter = "shop.py"\ntypes = ["gset"]\n{roles}')
-    return Where(backend, read_subject(folder / "subject.toml"))
+    return RunTarget(backend, read_subject(folder / "subject.toml"))
 
 
 def outage(where, seed):

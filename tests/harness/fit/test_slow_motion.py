@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import REFERENCE
@@ -12,7 +12,7 @@ from harness.subjects.subject import REFERENCE
 def plan_on(monkeypatch):
     def plan(name, backend, transport, cores):
         monkeypatch.setattr("harness.fit.fit.usable_cores", lambda: cores)
-        return plan_for(read_campaign(bundled()[name]), 0, Where(backend, REFERENCE, transport), source=name)
+        return plan_for(read_campaign(bundled()[name]), 0, RunTarget(backend, REFERENCE, transport), source=name)
 
     return plan
 

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from faults.kinds.skew import Skew
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import link_limit
@@ -21,7 +21,7 @@ DATAGRAM_BYTES = 65_536
 
 
 def plan_of(subject, seed):
-    return plan_for(SWARM, seed, Where("sim", subject), source="swarm")
+    return plan_for(SWARM, seed, RunTarget("sim", subject), source="swarm")
 
 
 def has_backlog(campaign):

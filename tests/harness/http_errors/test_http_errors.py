@@ -8,7 +8,7 @@ from faults.kinds.http_error import HttpError
 from faults.middlebox.http_choice import ERRORS, HIT
 from faults.middlebox.http_errors import NOTHING_TO_HIT
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.outcome.evidence import impossible_claims
 from harness.outcome.protocols import ProtocolUse, protocol_use_of
 from harness.plan.bundled import bundled_file
@@ -95,7 +95,9 @@ def test_the_hits_replay_as_steps(tmp_path):
 def test_the_hits_shrink_to_one(tmp_path):
     subject = subject_of(tmp_path, "new-id")
     outcome = run_with(subject, TWO_ERRORS, seconds=0.3)
-    shrinker = Shrinker(outcome.plan, "set_full/duplicate", where=Where("sim", subject), budget_s=600, stored=outcome)
+    shrinker = Shrinker(
+        outcome.plan, "set_full/duplicate", where=RunTarget("sim", subject), budget_s=600, stored=outcome
+    )
     smallest = ["node 1 gets 503 for POST /charge/*, after node 0 has acted"]
     assert any([planned.what for planned in shrinker.plan.faults] == smallest for _ in shrinker.steps())
 
@@ -131,7 +133,7 @@ def test_the_summary_names_what_no_error_has_hit():
 
 
 def bundled_plan(name, subject, seed=0):
-    return plan_for(read_campaign(bundled_file(name)), seed, Where("sim", subject), source=name)
+    return plan_for(read_campaign(bundled_file(name)), seed, RunTarget("sim", subject), source=name)
 
 
 def test_the_claim_of_a_subject_without_http_has_nothing_to_hit(tmp_path):

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from harness.cli.parser import main
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome import evidence
 from harness.plan.workloads import BUNDLED
@@ -111,7 +111,7 @@ def test_a_high_rate_makes_the_long_run_shorter(tmp_path):
 def test_shrinking_keeps_the_load_and_the_burst_that_begins_the_storm():
     storm = read_subject(EXAMPLE / "subject.toml")
     plan = bundled_plan("opening-burst", storm)
-    shrinker = Shrinker(plan, "latency/slow-recovery", where=Where("sim", storm))
+    shrinker = Shrinker(plan, "latency/slow-recovery", where=RunTarget("sim", storm))
     list(shrinker.steps())
     assert shrinker.finished and (shrinker.plan.operations, shrinker.plan.faults) == (plan.operations, plan.faults)
 

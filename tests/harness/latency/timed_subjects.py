@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.subjects.subject import read_subject
@@ -31,11 +31,11 @@ def own_plan(subject, *, budget=None, faults=(), backend="sim", duration_s=2, **
         "workloads": [{"type": "gset", "rate": 100, **workload}],
     }
     campaign = campaign_from({"name": "x", "shows": "x", "checks": checks, "faults": [*faults], **tables}, source="x")
-    return plan_for(campaign, 0, Where(backend, subject), source="x")
+    return plan_for(campaign, 0, RunTarget(backend, subject), source="x")
 
 
 def bundled_plan(name, subject, seed=0, **where):
-    return plan_for(read_campaign(bundled_file(name)), seed, Where(subject=subject, **where), source=name)
+    return plan_for(read_campaign(bundled_file(name)), seed, RunTarget(subject=subject, **where), source=name)
 
 
 def latency_of(run):

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from checkers.exposure.lies import LIED
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.run.execution import execute
@@ -50,7 +50,7 @@ def qbft(directory, variant="Node", form="class", *arguments, **keys):
             (directory / file).write_bytes((HERE / file).read_bytes())
     file = directory / "subject.toml"
     file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in keys.items()))
-    return Where(subject=read_subject(file))
+    return RunTarget(subject=read_subject(file))
 
 
 def plan_of(campaign, where, seed=0):

@@ -5,7 +5,7 @@ import pytest
 from checkers.exposure.lies import failed_hooks
 from harness.cli.parser import main
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_VALID
 from tests.harness.lies.subjects import HERE, plan_of, run
@@ -39,7 +39,7 @@ def home(tmp_path_factory):
 def gossip(home, variant):
     keys = 'types = ["gset"]\ntakes = ["objects", "integers"]\ntolerates = ["byzantine"]\ndurable = false'
     (home / "subject.toml").write_text(f'name = "gossip"\npython = "signed_gossip:{variant}"\n{keys}')
-    return Where(subject=read_subject(home / "subject.toml"))
+    return RunTarget(subject=read_subject(home / "subject.toml"))
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.run.reactive.ambush.rounds import Rounds
 from harness.subjects.subject import read_subject
 from tests.harness.lies.subjects import plan_of, run
@@ -22,7 +22,7 @@ checks = [{ name = "leaks" }]
 
 @pytest.mark.nightly
 def test_an_idle_store_stops_growing_and_serves_again():
-    where = Where(subject=read_subject(HOTSTUFF))
+    where = RunTarget(subject=read_subject(HOTSTUFF))
     verdict = run(plan_of(CALM, where), where).verdict
     assert verdict.validity == "valid"
     assert {"leaks", "recovery"} <= {result.checker for result in verdict.results}
@@ -30,10 +30,10 @@ def test_an_idle_store_stops_growing_and_serves_again():
 
 @pytest.mark.nightly
 def test_rounds_that_are_broken_off_in_a_row_show_a_commit_across_a_gap():
-    faulty = Where(subject=read_subject(HOTSTUFF.with_name("bug-commit-across-gap.toml")))
+    faulty = RunTarget(subject=read_subject(HOTSTUFF.with_name("bug-commit-across-gap.toml")))
     plans = (plan_of("swarm-coups", faulty, seed) for seed in range(30, 50))
     failed = next(plan for plan in plans if run(plan, faulty).verdict.validity == "invalid")
-    assert run(failed, Where(subject=read_subject(HOTSTUFF))).verdict.validity == "valid"
+    assert run(failed, RunTarget(subject=read_subject(HOTSTUFF))).verdict.validity == "valid"
 
 
 def test_the_time_outs_after_a_scene_are_not_taken_for_proposals(monkeypatch):
@@ -44,6 +44,6 @@ def test_the_time_outs_after_a_scene_are_not_taken_for_proposals(monkeypatch):
         return guesses[-1]
 
     monkeypatch.setattr(Rounds, "steps", noted_steps)
-    where = Where(subject=read_subject(HOTSTUFF))
+    where = RunTarget(subject=read_subject(HOTSTUFF))
     run(plan_of("swarm-coups", where), where)
     assert len(guesses) > 3 and all(guess == ["proposal", "vote"] for guess in guesses)

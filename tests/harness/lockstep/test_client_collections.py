@@ -1,7 +1,7 @@
 """A collection closes the sockets of abandoned clients.  So its time must not depend on what the code allocates."""
 
 import knhk
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from tests.harness.lockstep.test_server_runs import pytestmark  # noqa: F401
@@ -34,7 +34,7 @@ def test_collections_do_not_depend_on_allocations(tmp_path):
     (tmp_path / "subject.toml").write_text('name = "x"\nadapter = "adapter.py"\ntypes = ["gset"]')
     subject = read_subject(tmp_path / "subject.toml")
     campaign = knhk.campaign("x", workloads=[{"type": "gset"}], cluster={"nodes": 1}, load={"duration_s": 2})
-    plan = plan_for(campaign, 0, Where("sim", subject), source="x")
+    plan = plan_for(campaign, 0, RunTarget("sim", subject), source="x")
 
     def lines_with(objects):
         (tmp_path / "adapter.py.size").write_bytes(bytes(objects))

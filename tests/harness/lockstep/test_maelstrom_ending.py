@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import parse_campaign
 from harness.plan.limits import SECOND
 from harness.run.execution import execute
@@ -59,7 +59,7 @@ def planned(directory, workload, *, delay_s=0, reads=0, deadline_s=1, backend="s
     file.write_text(f'name = "p"\nmaelstrom = {json.dumps(command)}\ntypes = ["{workload}"]\n')
     subject = read_subject(file)
     text = CAMPAIGN.format(type=subject.types[0], deadline_s=deadline_s)
-    return plan_for(parse_campaign(text.encode(), source="x"), 0, Where(backend, subject), source="x"), subject
+    return plan_for(parse_campaign(text.encode(), source="x"), 0, RunTarget(backend, subject), source="x"), subject
 
 
 def verdict_of(directory, workload, **how):

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
@@ -24,7 +24,9 @@ def anomalies(tmp_path, monkeypatch):
         project = tmp_path / str(len(list(tmp_path.iterdir())))
         assert main(["init", str(project), "--maelstrom", line]) == 0
         subject = read_subject(project / "subject.toml")
-        plan = plan_for(read_campaign(project / "campaigns/maelstrom-test.toml"), 0, Where("sim", subject), source="x")
+        plan = plan_for(
+            read_campaign(project / "campaigns/maelstrom-test.toml"), 0, RunTarget("sim", subject), source="x"
+        )
         verdict = execute(plan, subject=subject, repeat=False).verdict
         assert verdict.validity != "unknown"
         return {anomaly.name for result in verdict.results for anomaly in result.anomalies}

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.subjects.maelstrom.conversations import Memory
@@ -30,7 +30,7 @@ def validity(directory, workload, bug, seed=0, **changes):
     reads = 0.0 if workload == "g-counter" else 0.5  # this node's empty counter looks like an empty set
     load = {"type": subject.types[0], "rate": 200, "reads": reads, "objects": 4, "clients": 2}
     tables = {"name": "x", "shows": "x", "cluster": {"nodes": 1}, "load": {"duration_s": 0.6}, "workloads": [load]}
-    plan = plan_for(campaign_from(tables, source="x"), seed, Where("sim", subject), source="x")
+    plan = plan_for(campaign_from(tables, source="x"), seed, RunTarget("sim", subject), source="x")
     return execute(replace(plan, **changes), subject=subject, repeat=False).verdict.validity
 
 

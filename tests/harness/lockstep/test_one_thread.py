@@ -9,7 +9,7 @@ import knhk
 from faults.kinds.pause import Pause
 from faults.planned import At, PlannedFault
 from harness.backends.registry import BACKENDS
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute
 from harness.run.records.recorder import fault_entry
 from harness.subjects.subject import REFERENCE, read_subject
@@ -64,7 +64,7 @@ def plan_of(subject, *faults, load_s=1):
     workload = {"type": "gset", "objects": 1, "clients": 3, "rate": 30}
     cluster, load = {"nodes": 1, "deadline_s": 1}, {"duration_s": load_s}
     campaign = knhk.campaign("x", workloads=[workload], cluster=cluster, load=load, faults=list(faults))
-    plan = plan_for(campaign, 1, Where("sim", subject), source="x")
+    plan = plan_for(campaign, 1, RunTarget("sim", subject), source="x")
     return msgspec.structs.replace(plan, scheduling=plan.scheduling.without_stalls())
 
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 import knhk
 from harness.backends.registry import BACKENDS, obstacle_unless_named
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import parse_campaign
 from harness.plan.work import WorkBudget
 from harness.run.execution import execute
@@ -52,7 +52,7 @@ def run_tiny(directory, way, *faults, seed=1, **keys):
 
 def tiny_plan(subject, *faults):
     campaign = parse_campaign(f"{CAMPAIGN}faults = [{', '.join(faults)}]".encode(), source="tiny")
-    return plan_for(campaign, 1, Where("sim", subject), source="tiny")
+    return plan_for(campaign, 1, RunTarget("sim", subject), source="tiny")
 
 
 def run_once(directory, way, *faults, **keys):

@@ -3,7 +3,7 @@
 import sys
 
 import knhk
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from tests.harness.lockstep.test_server_runs import pytestmark  # noqa: F401
@@ -37,7 +37,7 @@ def test_stalls_begin_and_end_with_the_load(tmp_path):
     (tmp_path / "subject.toml").write_text('name = "x"\nadapter = "adapter.py"\ntypes = ["gset"]')
     subject = read_subject(tmp_path / "subject.toml")
     campaign = knhk.campaign("x", workloads=[{"type": "gset"}], cluster={"nodes": 1}, load={"duration_s": 2})
-    plans = (plan_for(campaign, seed, Where("sim", subject), source="x") for seed in range(20))
+    plans = (plan_for(campaign, seed, RunTarget("sim", subject), source="x") for seed in range(20))
     plan = max(plans, key=lambda plan: plan.scheduling.stall_share)
     outcome = execute(plan, backend="sim", subject=subject, repeat=False)
     times = [event.t for event in outcome.evidence.told("log") if event.data["text"] == "stalled"]

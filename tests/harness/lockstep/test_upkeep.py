@@ -8,7 +8,7 @@ import pytest
 import knhk
 from harness.diagnose.check_subject.adapter import check_adapter
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.subjects.subject import read_subject
 from tests.further_cases import nightly
 from tests.harness.lockstep.odd_subject import log_of
@@ -131,7 +131,7 @@ def test_a_restart_runs_the_code_of_a_clean_end(tmp_path, way, validity):
 )
 def test_check_subject_tries_each_action(tmp_path, capsys, action, exit_code, said):
     subject = read_subject(subject_in(tmp_path, "correct", [action]))
-    assert check_adapter(Where("sim", subject), tmp_path / "store", nodes=1) == exit_code
+    assert check_adapter(RunTarget("sim", subject), tmp_path / "store", nodes=1) == exit_code
     assert said in capsys.readouterr().out
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 import pytest
 
 from harness.backends.namespaces.doctor import namespaces
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.abilities import skipped_faults
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
@@ -32,6 +32,6 @@ def run(subject, faults="", *, nodes=3, seconds=1.5, deadline_s=20, backend="loc
     faults = [{faults}]
     {more}
     """
-    plan = plan_for(parse_campaign(text.encode(), source="x"), 0, Where(backend, subject), source="x")
+    plan = plan_for(parse_campaign(text.encode(), source="x"), 0, RunTarget(backend, subject), source="x")
     assert plan_obstacles(plan, backend, subject) == skipped_faults(plan, backend, subject) == []
     return execute(plan, backend=backend, subject=subject, repeat=repeat)

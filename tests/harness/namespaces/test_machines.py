@@ -7,7 +7,7 @@ import pytest
 
 import knhk
 from harness.backends.local.disks import nodes_with_images
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import parse_campaign
 from tests.harness.backends.test_disk_images import needs_images
 from tests.harness.namespaces.servers_here import a_server, needs_namespaces, run
@@ -55,7 +55,7 @@ def test_a_partition_of_nodes_that_never_send_is_unknown(tmp_path):
 def test_a_subject_without_durability_loses_power_but_needs_no_disk_image(tmp_path):
     text = 'name = "x"\nshows = "x"\ncluster.nodes = 2\nworkloads = [{ type = "gset", rate = 5 }]\n'
     text += f"faults = [{OUTAGE}]"
-    where = Where("local", a_server(tmp_path, toml="durable = false"))
+    where = RunTarget("local", a_server(tmp_path, toml="durable = false"))
     plan = plan_for(parse_campaign(text.encode(), source="x"), 0, where, source="x")
     assert [(fault.fault.disk, fault.what) for fault in plan.faults] == [
         ("lose-unsynced", "kill node 0, 1 by power loss")

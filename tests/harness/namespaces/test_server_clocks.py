@@ -14,7 +14,7 @@ from faults.kinds.skew import Skew
 from harness.backends.local.slow_syncs import strace
 from harness.backends.namespaces import faketime, server_clocks
 from harness.backends.namespaces.programs import Launch, Programs
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import fault_support
 from harness.plan.campaign import parse_campaign
 from harness.plan.plan import nodes_at_risk
@@ -84,7 +84,7 @@ def test_a_program_that_ignores_the_library_needs_only_the_vdso(tmp_path, monkey
     monkeypatch.setattr(server_clocks, "why_no_vdso_clock", lambda: None)
     assert server_clocks.why_no_skew(subject) is None
     monkeypatch.setattr(server_clocks, "why_no_vdso_clock", lambda: "this is Linux on riscv64")
-    reason = fault_support(Where("local", subject))["skew"]
+    reason = fault_support(RunTarget("local", subject))["skew"]
     assert reason.startswith(f"./server is {what}") and "riscv64" in reason
 
 
@@ -145,7 +145,7 @@ def test_a_skew_at_the_leader_may_hit_any_node(tmp_path):
         workloads = [{{ type = "gset" }}]
         faults = [{{ fault = "skew", offset_ms = 5, start_s = 1, {aim} }}]
         """
-        plan = plan_for(parse_campaign(text.encode(), source="x"), 0, Where("local", subject), source="x")
+        plan = plan_for(parse_campaign(text.encode(), source="x"), 0, RunTarget("local", subject), source="x")
         assert nodes_at_risk(Skew, plan) == nodes
 
 
@@ -153,4 +153,4 @@ def test_a_wrong_library_is_found_out(tmp_path, monkeypatch):
     (tmp_path / "library").touch()
     monkeypatch.setenv(faketime.VARIABLE, str(tmp_path / "library"))
     monkeypatch.setattr(server_clocks, "libfaketime", faketime.libfaketime.__wrapped__)
-    assert "moves no clock" in fault_support(Where("local", a_server(tmp_path, toml=CLOCK)))["skew"]
+    assert "moves no clock" in fault_support(RunTarget("local", a_server(tmp_path, toml=CLOCK)))["skew"]

@@ -8,7 +8,7 @@ import pytest
 import knhk
 from harness.backends.namespaces.proxies import missing_tool
 from harness.explain.summary import summary_lines
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.subjects.subject import REFERENCE
 from harness.support.errors import BadInput
@@ -80,7 +80,7 @@ def test_a_run_names_half_closes_only_if_they_have_lost_replies(tmp_path, half_c
 
 @pytest.mark.parametrize("backend", ["sim", "local", "docker"])
 def test_other_subjects_are_told_what_toxics_need(backend):
-    assert "toxics need an adapter with [ports]" in fault_support(Where(backend, REFERENCE))["toxic"]
+    assert "toxics need an adapter with [ports]" in fault_support(RunTarget(backend, REFERENCE))["toxic"]
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from harness.cli.parser import main
 from harness.dev.mutants import Hunt, PlantedBug
 from harness.diagnose import canary
 from harness.diagnose.canary import Node
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.nightly import night, night_sweeps, stored_nights
 from harness.nightly.night import NIGHTS, Night
 from harness.nightly.night_laws import CRDT_TESTS, TURNS, Turn
@@ -263,7 +263,7 @@ def test_a_large_campaign_without_a_run_is_named(nightly, tmp_path, monkeypatch)
 def test_a_fault_that_one_transport_allows_is_not_called_impossible():
     coverage = Coverage()
     night._choose_campaigns(night.Project(), None, coverage, jobs=1, only="local")
-    coverage.add("acceptance", Where("local", transport="tcp"), VALID_RUN)
+    coverage.add("acceptance", RunTarget("local", transport="tcp"), VALID_RUN)
     assert coverage.impossible["corruption"] is None
 
 

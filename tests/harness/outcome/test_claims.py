@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from faults.kinds import kind_of
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles, runnable_campaigns
 from harness.outcome.conclusion import conclude
 from harness.outcome.evidence import facts_of_plan
@@ -63,7 +63,7 @@ def store(tmp_path):
         (tmp_path / "store.py").write_text(STORE.read_text())
         file = tmp_path / "subject.toml"
         file.write_text(f'name = "store"\nadapter = "store.py"\ntypes = ["{type}"]\noptions.bug = "{bug}"\n{keys}')
-        return Where("sim", read_subject(file))
+        return RunTarget("sim", read_subject(file))
 
     return where
 
@@ -151,7 +151,7 @@ def test_a_missing_failover_is_invalid_only_if_the_file_claims_it(store, keys, b
 @pytest.mark.parametrize(("name", "types"), [("raft", "register"), ("raft", "log"), ("queue", "queue")])
 def test_correct_examples_fail_over(name, types):
     file = EXAMPLES / name / ("log.toml" if types == "log" else "subject.toml")
-    where = Where("sim", replace(read_subject(file), majority=True))
+    where = RunTarget("sim", replace(read_subject(file), majority=True))
     assert "failover" in run_seed(campaign("opening-failover"), 0, where, None).claims_tested
 
 
@@ -189,11 +189,11 @@ def test_a_cluster_of_one_must_serve_again_only_if_the_file_asks_for_it(store, k
 @pytest.mark.parametrize("name", ["disk-errors", "crash"])
 def test_a_subject_that_claims_no_durability_need_not_use_its_disk(name, tmp_path):
     program = a_program(tmp_path, IDS, type="unique-ids", toml=WITHOUT_STATE)
-    assert run_seed(campaign(name), 0, Where("sim", read_subject(program)), None).validity == "valid"
+    assert run_seed(campaign(name), 0, RunTarget("sim", read_subject(program)), None).validity == "valid"
 
 
 def test_the_simulator_cannot_test_the_durability_of_files_that_native_code_writes(tmp_path):
-    where = Where("sim", read_subject(a_program(tmp_path, IN_SQLITE, toml="nodes = 1")))
+    where = RunTarget("sim", read_subject(a_program(tmp_path, IN_SQLITE, toml="nodes = 1")))
     runs = [Judged(name, run_seed(campaign(name), 0, where, None)) for name in ("opening-power-loss", "opening-resets")]
     ledger = ledger_with(*runs, claims=to_test(where), must_test_claims=True)
     conclusion = conclude(ledger)
@@ -202,7 +202,7 @@ def test_the_simulator_cannot_test_the_durability_of_files_that_native_code_writ
 
 
 def test_a_kill_that_waits_for_a_write_of_native_code_is_impossible_and_fails_no_sweep(tmp_path):
-    where = Where("sim", read_subject(a_program(tmp_path, IN_SQLITE, toml="nodes = 1")))
+    where = RunTarget("sim", read_subject(a_program(tmp_path, IN_SQLITE, toml="nodes = 1")))
     [reason] = run_seed(campaign("crash"), 0, where, None).lacking
     assert "does not see each write" in reason
 
@@ -257,5 +257,5 @@ def test_a_sweep_finds_that_a_store_does_not_tolerate_what_it_claims(store, tmp_
 def test_a_users_copy_of_a_swarm_draws_no_further_faults(tmp_path):
     copy = tmp_path / "mine.toml"
     copy.write_text(bundled()["swarm-gossip"].read_text() + "enabled = true\n")
-    plans = [plan_for(read_campaign(copy), seed, Where(), source="-", outline=True) for seed in range(30)]
+    plans = [plan_for(read_campaign(copy), seed, RunTarget(), source="-", outline=True) for seed in range(30)]
     assert {kind_of(planned.fault) for plan in plans for planned in plan.faults}.isdisjoint({"leave", "restore"})

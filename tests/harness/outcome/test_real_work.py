@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from harness.fit.availability.service_stops import NO_QUORUM
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.outcome.actions import ActionCount
 from harness.outcome.conclusion import conclude
 from harness.outcome.evidence import node_away
@@ -34,7 +34,7 @@ def store(directory, admit="pass", type="register", keys="nodes = 1"):
     (directory / "adapter.py").write_text(f"{source}async def start(node):\n    return Subject(node)\n")
     file = directory / "subject.toml"
     file.write_text(f'name = "store"\nadapter = "adapter.py"\ntypes = ["{type}"]\n{keys}')
-    return Where("sim", read_subject(file))
+    return RunTarget("sim", read_subject(file))
 
 
 def row_of(name, runs, **claim):

@@ -10,7 +10,7 @@ from checkers.compose import CHECKERS, traits_of
 from checkers.traits import Property
 from checkers.verdict import Anomaly
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.conclusion import conclude
 from harness.outcome.evidence import _claims_of_anomaly, facts_of_plan
@@ -62,7 +62,7 @@ def cells(tmp_path):
         (tmp_path / "cells.py").write_text(LATEST_WINS)
         file = tmp_path / "subject.toml"
         file.write_text(f'name = "cells"\nadapter = "cells.py"\ntypes = ["lwwregister"]\n{keys}')
-        return Where("sim", read_subject(file))
+        return RunTarget("sim", read_subject(file))
 
     return where
 
@@ -83,7 +83,7 @@ def rows_of(where):
 
 @pytest.mark.parametrize("name", ["", "raft", *nightly("async-set")])
 def test_each_anomaly_and_each_fault_of_a_bundled_campaign_has_a_row(name):
-    where = example(name) if name else Where()
+    where = example(name) if name else RunTarget()
     claims = claims_of(where.subject)
     rows = {claim.name for claim in claims}
     with_a_row = OF_RECOVERY.union(*(claim.needs.faults for claim in claims))

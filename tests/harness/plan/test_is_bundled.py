@@ -5,7 +5,7 @@ import pickle
 import pytest
 from msgspec.structs import replace
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.subjects.subject import REFERENCE
@@ -41,5 +41,5 @@ def test_no_file_can_say_that_it_is_ours(key):
 @pytest.mark.parametrize("is_bundled", [False, True])
 def test_only_a_users_campaign_demands_a_failover_that_the_file_does_not_claim(is_bundled):
     campaign = replace(campaign_from(ONE_AWAY, source="-"), is_bundled=is_bundled)
-    plan = plan_for(campaign, 0, Where("sim", REFERENCE), source="-", outline=True)
+    plan = plan_for(campaign, 0, RunTarget("sim", REFERENCE), source="-", outline=True)
     assert [check.options["claimed"] for check in plan.checks if check.name == "failover"] == [not is_bundled]

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
@@ -30,7 +30,7 @@ def checkout(tmp_path):
         for role, load in (("desk", "true"), ("clerk", "false"), ("bank", "false")):
             lines.append(f"roles.{role} = {{ load = {load}, faults = [{faults}] }}")
         (tmp_path / "subject.toml").write_text("\n".join(lines))
-        return Where("sim", read_subject(tmp_path / "subject.toml"))
+        return RunTarget("sim", read_subject(tmp_path / "subject.toml"))
 
     return where
 

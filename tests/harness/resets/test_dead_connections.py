@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
@@ -29,7 +29,7 @@ def deaths(outcome):
 def test_the_opening(tmp_path, guard, validity):
     subject = subject_of(tmp_path, guard)
     campaign = read_campaign(bundled_file("opening-dead-connections"))
-    outcome = execute(plan_for(campaign, 0, Where("sim", subject), source="opening"), subject=subject)
+    outcome = execute(plan_for(campaign, 0, RunTarget("sim", subject), source="opening"), subject=subject)
     assert deaths(outcome) >= 2
     assert outcome.verdict.validity == validity
 

@@ -10,7 +10,7 @@ from faults.kinds.reset import Reset
 from faults.planned import At
 from harness.backends.namespaces.lost_replies import why_no_lost_replies
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
@@ -108,7 +108,7 @@ def test_a_mesh_without_connections_notices_nothing(fault):
 def test_the_swarm_draws_both_kinds(tmp_path, retry, expected):
     subject = subject_of(tmp_path, "program", retry, roles=True)
     swarm = read_campaign(bundled_file("swarm-gossip"))
-    plans = [plan_for(swarm, seed, Where("sim", subject), source="swarm") for seed in range(16)]
+    plans = [plan_for(swarm, seed, RunTarget("sim", subject), source="swarm") for seed in range(16)]
     for kind, other in ((Reset, LostReply), (LostReply, Reset)):
         found = set()
         for plan in plans:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from checkers.verdict import Anomaly
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
@@ -34,7 +34,7 @@ RESET = '{ fault = "reset", links = [[0, 1]], start_s = 0.2, duration_s = 0.6 }'
 
 class Case(NamedTuple):
     plan: Plan
-    where: Where
+    where: RunTarget
 
     def run(self) -> Result:
         return execute(self.plan, backend=self.where.backend, subject=self.where.subject, repeat=False)

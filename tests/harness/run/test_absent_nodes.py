@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 import knhk
 from checkers.compose import check
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program
@@ -46,7 +46,7 @@ def run(directory, admit, *, start="pass", fault=EARLY_KILL, toml="", backend="s
         workloads=[{"type": "register", "rate": 100, "objects": 1, **workload}],
         faults=[fault],
     )
-    plan = plan_for(campaign, 1, Where(backend, subject), source="x")
+    plan = plan_for(campaign, 1, RunTarget(backend, subject), source="x")
     return execute(plan, backend=backend, subject=subject, repeat=False)
 
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 import knhk
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
@@ -38,7 +38,7 @@ def subject(folder):
     def where(*lines, type="register", consistency="causal"):
         file = folder / "written.toml"
         file.write_text("\n".join(['name = "store"', f'types = ["{type}"]', f'consistency = "{consistency}"', *lines]))
-        return Where("sim", read_subject(file))
+        return RunTarget("sim", read_subject(file))
 
     return where
 
@@ -82,8 +82,8 @@ def nodes_per_client(plan):
     ],
 )
 def test_the_swarm_finds_each_planted_bug_and_passes_the_correct_store(folder, bug, seed, anomaly):
-    broken = Where("sim", read_subject(folder / f"{bug}.toml"))
-    correct = Where("sim", read_subject(folder / "subject.toml"))
+    broken = RunTarget("sim", read_subject(folder / f"{bug}.toml"))
+    correct = RunTarget("sim", read_subject(folder / "subject.toml"))
     assert anomaly in found(run(planned("swarm-gossip", broken, seed), broken))
     assert run(planned("swarm-gossip", correct, seed), correct).verdict.validity == "valid"
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 import knhk
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan, PlannedOperation, encode_plan
 from harness.run.execution import execute
@@ -45,7 +45,7 @@ def writes_and_a_read(subject, *, chained):
         for value in range(1, 31)
     ]
     read = PlannedOperation(31, 31 * TENTH_S, "c0", 0, "r", "register", "read")
-    return replace(plan_for(campaign, 0, Where("sim", subject), source="x"), operations=(*writes, read))
+    return replace(plan_for(campaign, 0, RunTarget("sim", subject), source="x"), operations=(*writes, read))
 
 
 def sent(run):
@@ -79,14 +79,16 @@ def test_a_chain_shrinks_to_the_lost_write_and_a_read(subject_of):
     plan = writes_and_a_read(subject, chained=True)
     first_step = schedule_lines(replace(plan, operations=plan.operations[:1]))
     assert "as a cas from the value that any client saw last" in "".join(first_step)
-    shrinker = Shrinker(plan, failing_anomalies(execute(plan, subject=subject).verdict)[0], where=Where("sim", subject))
+    shrinker = Shrinker(
+        plan, failing_anomalies(execute(plan, subject=subject).verdict)[0], where=RunTarget("sim", subject)
+    )
     list(shrinker.steps())
     assert [(op.action, op.value) for op in shrinker.plan.operations] == [("write", 20), ("read", None)]
     assert b'"chained"' not in encode_plan(shrinker.plan)
 
 
 def test_half_of_the_runs_of_a_bundled_swarm_have_a_chain(subject_of):
-    where = Where("sim", subject_of("Node"))
+    where = RunTarget("sim", subject_of("Node"))
     swarm = read_campaign(ROOT / "harness/campaigns/swarm/swarm-consensus.toml")
 
     def chains(campaign):

@@ -5,7 +5,7 @@ import pytest
 import knhk
 from checkers.compose import check
 from checkers.service.lasting_refusals import CONTROL
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program
@@ -63,7 +63,7 @@ def run(tmp_path, monkeypatch):
         load = {"duration_s": 3}
         campaign = knhk.campaign("x", workloads=workloads, cluster={"nodes": 1}, load=load, faults=[PAUSE])
         subject = read_subject(a_program(tmp_path, SHOP.format(order=order, rate=rate), type=type))
-        return execute(plan_for(campaign, 1, Where(subject=subject), source="x"), subject=subject, repeat=False)
+        return execute(plan_for(campaign, 1, RunTarget(subject=subject), source="x"), subject=subject, repeat=False)
 
     monkeypatch.chdir(tmp_path)
     (tmp_path / "own_shop.py").write_text(WORKLOADS)

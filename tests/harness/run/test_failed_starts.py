@@ -7,7 +7,7 @@ import pytest
 
 import knhk
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from harness.support.errors import NotStarted
@@ -26,7 +26,7 @@ def a_start(directory, line):
 
 def run(file, seed, **tables):
     subject = read_subject(file)
-    plan = plan_for(knhk.campaign("x", **TABLES | tables), seed, Where(subject=subject), source="x")
+    plan = plan_for(knhk.campaign("x", **TABLES | tables), seed, RunTarget(subject=subject), source="x")
     return execute(plan, subject=subject, sampled=False)
 
 

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from harness.dev.mutants import planted
-from harness.fit.fit import SIMULATOR, Where, fault_kinds, plan_for
+from harness.fit.fit import SIMULATOR, RunTarget, fault_kinds, plan_for
 from harness.fit.replay.changed_keys import with_noted_keys
 from harness.fit.runnable.abilities import skipped_faults
 from harness.fit.runnable.obstacles import (
@@ -31,7 +31,7 @@ from tests.further_cases import nightly
 
 def only(type, node="Node", backend="sim", **fields):
     subject = Subject(name="mine", python=f"any_type_mesh:{node}", types=(type,), file=Path(__file__), **fields)
-    return Where(backend, subject)
+    return RunTarget(backend, subject)
 
 
 def fitted(name, where, seed=0):
@@ -73,7 +73,7 @@ def test_a_peer_that_was_given_up_is_found_with_one_type(type):
     "where",
     [
         only("orset", backend="local", transports=("tcp",), offers=("peers",)),
-        *nightly(only("gcounter"), Where("local")),
+        *nightly(only("gcounter"), RunTarget("local")),
     ],
 )
 def test_every_seed_of_anything_can_run(where, monkeypatch):
@@ -95,7 +95,7 @@ def test_every_seed_of_anything_can_run(where, monkeypatch):
 @pytest.mark.parametrize("name", ["kills", *nightly("all-types")])
 def test_a_correct_class_with_types_of_last_writes_is_valid(name):
     types = ("ewflag", "mvregister", "ormap", "rwset", "twopset")
-    assert validity(name, Where("sim", replace(only("gset").subject, types=types))) == "valid"
+    assert validity(name, RunTarget("sim", replace(only("gset").subject, types=types))) == "valid"
 
 
 def test_a_sweep_must_reach_only_possible_situations():
@@ -108,7 +108,7 @@ def test_a_sweep_must_reach_only_possible_situations():
 def test_a_bundled_campaign_demands_no_situation_of_a_subject_for_which_it_drops_faults():
     subject = Subject(name="mine", maelstrom=("./node",), types=("echo",), file=Path(__file__))
     for name in ("anything", "early-power-cut"):
-        assert situations_for(read_campaign(bundled()[name]), Where("sim", subject)) == ()
+        assert situations_for(read_campaign(bundled()[name]), RunTarget("sim", subject)) == ()
 
 
 def test_a_stored_plan_says_what_was_changed(tmp_path):
@@ -125,7 +125,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     assert options(fitted("kills", only("gset")), "availability") == {"ok_min": 0.3, "calm_ok_min": 0.6}
     written = compile_campaign(read_campaign(bundled()["baseline"]), 0, source="baseline")
     assert replace(fitted("baseline", SIMULATOR), start_date=written.start_date) == written
-    assert fitted("baseline", Where("local", planted("leak", tmp_path, "local"))) == written
+    assert fitted("baseline", RunTarget("local", planted("leak", tmp_path, "local"))) == written
     assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
         "absent_actions",
         "start_date",
@@ -176,7 +176,7 @@ def test_a_copy_stays_as_written_unless_it_asks_to_fit(tmp_path):
 
 
 def test_a_reason_names_the_side_that_lacks_something():
-    reasons = fault_support(Where("local", replace(REFERENCE, name="mine", offers=("peers",)), "tcp"))
+    reasons = fault_support(RunTarget("local", replace(REFERENCE, name="mine", offers=("peers",)), "tcp"))
     assert reasons["partition"] is None
     assert reasons["skew"] == "mine does not offer clock, which skew faults need"
     assert reasons["loss"] == "the local backend has no loss faults over tcp"
@@ -185,7 +185,7 @@ def test_a_reason_names_the_side_that_lacks_something():
 
 def test_real_nodes_get_time_to_restart_between_power_losses(monkeypatch):
     monkeypatch.setattr("harness.backends.local.disks.why_no_power_loss", lambda: None)
-    real, simulated = fitted("power-cuts", Where("local")), fitted("power-cuts", SIMULATOR)
+    real, simulated = fitted("power-cuts", RunTarget("local")), fitted("power-cuts", SIMULATOR)
     assert (len(real.faults), real.checks) == (len(simulated.faults), simulated.checks)
     assert real.load_ns - simulated.load_ns == pytest.approx(14 * 2e9)
 

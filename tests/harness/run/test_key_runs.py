@@ -6,7 +6,7 @@ import pytest
 
 import knhk
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.workloads.owned_keys import Keys
@@ -22,7 +22,7 @@ def subject(variant="Node", **keys):
 
 
 def planned(campaign, mesh):
-    return plan_for(read_campaign(bundled()[campaign]), 1, Where("sim", mesh), source=campaign)
+    return plan_for(read_campaign(bundled()[campaign]), 1, RunTarget("sim", mesh), source=campaign)
 
 
 def verdict(campaign, mesh):

@@ -6,7 +6,7 @@ import pytest
 
 from checkers.exposure.snapshots import NO_SNAPSHOT
 from harness.backends.snapshot_signs import FileWatch
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.run.execution import execute
@@ -26,7 +26,9 @@ KEEPS_A_LONGER_LOG = INSTALL + "        if self.last_index > index:\n           
 def run_raft(lag, subject, **more):
     tables = {"name": "x", "shows": "-", "cluster": {"nodes": 3}, "load": {"duration_s": 2.6}, **more}
     tables |= {"workloads": [{"type": "register", "objects": 2, "rate": 5}], "faults": [{**LAG, "leader": True, **lag}]}
-    return execute(plan_for(campaign_from(tables, source="x"), 0, Where("sim", subject), source="x"), subject=subject)
+    return execute(
+        plan_for(campaign_from(tables, source="x"), 0, RunTarget("sim", subject), source="x"), subject=subject
+    )
 
 
 def raft_with(directory, old, new):
@@ -76,7 +78,7 @@ def test_the_bytes_of_a_run_show_whether_a_snapshot_was_sent(tmp_path, by, thres
     assert run.verdict.validity == "valid"
     assert (NO_SNAPSHOT in result_of(run, "exposure").notes) != is_sent
     coverage = Coverage()
-    coverage.add("x", Where("sim", subject), seed_result(run, None, []))
+    coverage.add("x", RunTarget("sim", subject), seed_result(run, None, []))
     assert (coverage.lag_runs, coverage.snapshot_runs) == (1, is_sent)
 
 

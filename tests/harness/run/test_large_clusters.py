@@ -12,7 +12,7 @@ import knhk
 from checkers.history import read_history
 from faults.blocks import LinkBlocks, as_blocks
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.compiler import IDLE_WRITERS_MAX, SMALL_CLUSTER_NODES_MAX, compile_campaign
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
@@ -159,7 +159,7 @@ def test_all_nodes_get_a_new_write_if_only_a_leader_serves(tmp_path):
     subject = read_subject(a_program(tmp_path, source, type="register"))
     workloads = [{"type": "register", "rate": 40}]
     campaign = knhk.campaign("x", cluster={"nodes": 5}, load={"duration_s": 2}, workloads=workloads)
-    plan = plan_for(campaign, 1, Where(subject=subject), source="x")
+    plan = plan_for(campaign, 1, RunTarget(subject=subject), source="x")
     run = execute(replace(plan, recovery=replace(plan.recovery, idle_writers_max=1)), subject=subject, repeat=False)
     assert {op.node for op in run.evidence.recovery if op.action == "write"} == set(range(5))
     assert not_recovered(run) == []

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
@@ -77,7 +77,7 @@ def test_each_wipe_of_a_leader_counts():
 
 
 def test_a_shrunk_plan_names_the_node_that_was_hit():
-    where = Where("sim", subject("LosesWhenAlone"))
+    where = RunTarget("sim", subject("LosesWhenAlone"))
     shrinker = Shrinker(planned(at_leader("partition"), cluster={"nodes": 3}), "durability/lost-write", where=where)
     assert list(shrinker.steps())[-1] == 2
     (fault,) = shrinker.plan.faults

@@ -7,7 +7,7 @@ import pytest
 
 import knhk
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -27,7 +27,7 @@ def run(directory, options, faults=(PAUSE,)):
     subject = read_subject(a_program(directory, source, type="lease", toml=f"options = {{ {options} }}"))
     workload = {"type": "lease", "objects": 1, "nodes": [1, 2], "rate": 30, "route": "stay"}
     tables = {"cluster": {"nodes": 3, "deadline_s": 1}, "load": {"duration_s": 3}, "faults": list(faults)}
-    plan = plan_for(knhk.campaign("x", workloads=[workload], **tables), 1, Where(subject=subject), source="x")
+    plan = plan_for(knhk.campaign("x", workloads=[workload], **tables), 1, RunTarget(subject=subject), source="x")
     return execute(plan, subject=subject, repeat=False), subject
 
 
@@ -70,14 +70,14 @@ def test_a_pause_that_finds_no_holder_makes_the_run_unknown(tmp_path):
 
 def test_a_stale_holder_shrinks_to_two_turns_and_the_pause(tmp_path):
     outcome, subject = run(tmp_path, 'store = "unfenced"')
-    shrinker = Shrinker(outcome.plan, "leases/stale-holder", where=Where(subject=subject))
+    shrinker = Shrinker(outcome.plan, "leases/stale-holder", where=RunTarget(subject=subject))
     assert any(left <= 5 for left in shrinker.steps())
     assert len(shrinker.plan.faults) == 1
 
 
 def test_a_lease_that_stands_in_for_a_register_changes_hands_often(tmp_path):
     source = Path(__file__).with_name("lease_server.py").read_text()
-    where = Where(subject=read_subject(a_program(tmp_path, source, type="lease")))
+    where = RunTarget(subject=read_subject(a_program(tmp_path, source, type="lease")))
     plan = plan_for(read_campaign(bundled()["swarm-consensus"]), 0, where, source="x")
     assert sum(op.action == "release" and op.client == "w0c0" for op in plan.operations) >= 15
 
@@ -106,6 +106,6 @@ def test_a_sweep_holds_fencing_only_after_a_late_write(tmp_path, capsys, monkeyp
 @pytest.mark.parametrize(("nodes", "is_testable"), [(1, False), (3, True)])
 def test_fencing_needs_clients_on_several_nodes(tmp_path, nodes, is_testable):
     source = Path(__file__).with_name("lease_server.py").read_text()
-    where = Where(subject=read_subject(a_program(tmp_path, source, type="lease", toml=f"nodes = {nodes}")))
+    where = RunTarget(subject=read_subject(a_program(tmp_path, source, type="lease", toml=f"nodes = {nodes}")))
     fencing = claims_to_test(where, {"lease": read_campaign(bundled()["lease"])}, {})["fencing"]
     assert fencing.obstacle.startswith("only one node takes load") is not is_testable

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
@@ -20,5 +20,5 @@ def test_two_nodes_may_leave_only_if_a_majority_stays_or_none_is_needed(tmp_path
     (tmp_path / "adapter.py").write_text("def command(node): ...\nclass Client: ...\n")
     file = tmp_path / "subject.toml"
     file.write_text(f'name = "store"\nadapter = "adapter.py"\ntypes = ["{claim}"]\nnodes = {nodes}\n')
-    plan = plan_for(read_campaign(bundled()["leaves"]), 0, Where("local", read_subject(file)), source="leaves")
+    plan = plan_for(read_campaign(bundled()["leaves"]), 0, RunTarget("local", read_subject(file)), source="leaves")
     assert plan.unsuited == reason

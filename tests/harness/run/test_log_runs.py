@@ -9,7 +9,7 @@ import knhk
 from harness.backends.adapter_calls import declared
 from harness.backends.backend import Op
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.custom import object_of, workload_of
@@ -26,7 +26,7 @@ def subject(variant="Node", **fields):
 
 
 def planned(campaign, seed, system):
-    return plan_for(read_campaign(bundled()[campaign]), seed, Where("sim", system), source=campaign)
+    return plan_for(read_campaign(bundled()[campaign]), seed, RunTarget("sim", system), source=campaign)
 
 
 def verdict(campaign, seed, system):

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 import knhk
 from checkers.history import FaultEvent
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -32,7 +32,7 @@ def raft(tmp_path):
 
 def run(subject, campaign, *, seed=1, bug=""):
     subject = replace(subject, options={"bug": bug})
-    return execute(plan_for(campaign, seed, Where(subject=subject), source="x"), subject=subject, repeat=False)
+    return execute(plan_for(campaign, seed, RunTarget(subject=subject), source="x"), subject=subject, repeat=False)
 
 
 def with_faults(*faults, nodes=3):
@@ -132,7 +132,7 @@ def test_another_fault_may_overlap_on_the_node(raft, fault, other, start_s):
 def test_a_subject_without_the_methods_skips_the_campaign_aloud():
     for subject in (REFERENCE, read_subject(EXAMPLES / "raft/subject.toml")):
         assert f"{subject.name} has no add_member and remove_member" in campaign_obstacles(
-            SWARM, Where(subject=subject), source="x"
+            SWARM, RunTarget(subject=subject), source="x"
         )
     assert "member-changes" in read_subject(EXAMPLES / "etcd/subject.toml").offers
 
@@ -153,7 +153,7 @@ def test_a_change_that_is_not_possible_is_bad_input(raft, nodes, named, said):
 def test_the_members_are_the_nodes_of_the_first_role(raft):
     raft.file.write_text(f"{raft.file.read_text()}\n[roles.voter]\nnodes = 3\n[roles.other]\nnodes = 2\n")
     subject = read_subject(raft.file)
-    plan = plan_for(SWARM, 25, Where(subject=subject), source="x")
+    plan = plan_for(SWARM, 25, RunTarget(subject=subject), source="x")
     assert {fault.fault.nodes for fault in plan.faults if fault.id.startswith("member")} <= {(0,), (1,), (2,)}
     with pytest.raises(BadInput, match="first role"):
         run(subject, with_faults({**REPLACE, "nodes": [4]}, nodes=5))

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from checkers.evidence.evidence import Evidence
 from harness.explain.render import failing_anomalies
 from harness.explain.summary import hits_on_subject
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
@@ -40,7 +40,7 @@ def run(tmp_path):
             "faults": list(faults),
             "checks": [{"name": "counter", "options": {"stale_reads": True}}] if type == "gcounter" else [],
         }
-        plan = plan_for(campaign_from(tables, source="test"), 1, Where("sim", subject), source="test")
+        plan = plan_for(campaign_from(tables, source="test"), 1, RunTarget("sim", subject), source="test")
         return execute(change(plan), subject=subject, repeat=False)
 
     return run

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 import knhk
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import encode_plan
@@ -46,7 +46,7 @@ async def start(node):
 
 
 def run(campaign, subject):
-    return execute(plan_for(campaign, 1, Where(subject=subject), source="x"), subject=subject, repeat=False)
+    return execute(plan_for(campaign, 1, RunTarget(subject=subject), source="x"), subject=subject, repeat=False)
 
 
 def seen(outcome):

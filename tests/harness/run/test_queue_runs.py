@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from checkers.evidence.evidence import Evidence
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.run.execution import execute
@@ -25,7 +25,7 @@ CALM = {
 
 
 def verdict(campaign, subject, seed=0):
-    return execute(plan_for(campaign, seed, Where("sim", subject), source="test"), subject=subject).verdict
+    return execute(plan_for(campaign, seed, RunTarget("sim", subject), source="test"), subject=subject).verdict
 
 
 def lone(variant, **keys):
@@ -60,7 +60,7 @@ def test_the_drain_of_an_endless_queue_ends(variant, anomaly):
 def calm_run(variant, *, repeats):
     """Return the verdict, and the seconds from the heal to the end.  The deadline is 10 s."""
     subject = lone(variant, repeats=repeats)
-    plan = plan_for(campaign_from(CALM, source="test"), 0, Where("sim", subject), source="test")
+    plan = plan_for(campaign_from(CALM, source="test"), 0, RunTarget("sim", subject), source="test")
     outcome = execute(plan, subject=subject)
     evidence = Evidence(outcome.history)
     return outcome.verdict, (evidence.end - evidence.healed) / 1e9
@@ -84,7 +84,7 @@ def test_the_early_drain_excuses_no_loss(variant):
 
 
 def test_every_second_queue_gets_no_dequeue_before_the_drain():
-    where = Where("sim", read_subject(EXAMPLE / "subject.toml"))
+    where = RunTarget("sim", read_subject(EXAMPLE / "subject.toml"))
     plan = plan_for(read_campaign(bundled()["swarm-consensus"]), 0, where, source="test")
     assert len({op.object for op in plan.operations if op.action == "enqueue"}) == 2
     assert len({op.object for op in plan.operations if op.action == "dequeue"}) == 1

@@ -10,7 +10,7 @@ import harness
 import knhk
 from checkers.compose import check
 from checkers.history import NetworkEntry
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
@@ -31,7 +31,7 @@ def run(directory, admit="pass", *, more="", type="register", faults=(PARTITION,
     tables = {"cluster": {"nodes": nodes}, "load": {"duration_s": seconds}, "faults": list(faults)}
     campaign = knhk.campaign("x", workloads=[{"type": type, "rate": 20, "objects": 2, **workload}], **tables)
     subject = read_subject(a_program(directory, source, type=type))
-    return execute(plan_for(campaign, 1, Where(subject=subject), source="x"), subject=subject, repeat=False)
+    return execute(plan_for(campaign, 1, RunTarget(subject=subject), source="x"), subject=subject, repeat=False)
 
 
 def refuses(condition):
@@ -225,7 +225,7 @@ def test_a_system_may_refuse_during_its_faults(tmp_path, admit, faults):
 def test_a_campaign_without_a_majority_is_skipped_for_linearizable_types(tmp_path, type, reasons):
     subject = read_subject(a_program(tmp_path, "async def start(node): ...", type=type))
     backlog = read_campaign(Path(harness.__file__).with_name("campaigns") / "network/backlog.toml")
-    assert campaign_obstacles(backlog, Where(subject=subject), source="backlog") == reasons
+    assert campaign_obstacles(backlog, RunTarget(subject=subject), source="backlog") == reasons
 
 
 def test_a_refused_write_that_took_effect_is_named(tmp_path):

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 import knhk
 from checkers.service.repeated_load import series_of
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan import spare_operations
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
@@ -28,7 +28,7 @@ def run(directory, admit="pass", *, type="register", faults=(PAUSE,), **workload
     workloads = [{"type": type, "rate": 60, "objects": 3, "clients": 2, "reads": 0.3, **workload}]
     campaign = knhk.campaign("x", workloads=workloads, cluster={"nodes": 1}, load={"duration_s": 2}, faults=[*faults])
     subject = read_subject(a_program(directory, source, type=type))
-    return execute(plan_for(campaign, 1, Where(subject=subject), source="x"), subject=subject, repeat=False)
+    return execute(plan_for(campaign, 1, RunTarget(subject=subject), source="x"), subject=subject, repeat=False)
 
 
 @pytest.mark.parametrize(

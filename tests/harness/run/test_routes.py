@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import knhk
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -62,7 +62,7 @@ def test_a_lock_is_released_where_it_was_taken():
 
 
 def test_a_subjects_file_chooses_for_bundled_campaigns(tmp_path):
-    where = Where(subject=read_subject(a_program(tmp_path, LEADS, type="register", toml='route = "stay"')))
+    where = RunTarget(subject=read_subject(a_program(tmp_path, LEADS, type="register", toml='route = "stay"')))
     assert nodes_a_client(plan_for(read_campaign(bundled()["halves"]), 1, where, source="x").operations) == 1
     assert plan_obstacles(plan(type="register", route="leader"), "sim", where.subject) == [
         "program does not offer leader"
@@ -77,7 +77,7 @@ def test_clients_follow_the_leader_between_their_turns(tmp_path):
     campaign = knhk.campaign(
         "x", workloads=[{"type": "lock", "route": "leader", "clients": 9}], cluster={"nodes": 3}, load={"duration_s": 4}
     )
-    outcome = execute(plan_for(campaign, 1, Where(subject=subject), source="x"), subject=subject, repeat=False)
+    outcome = execute(plan_for(campaign, 1, RunTarget(subject=subject), source="x"), subject=subject, repeat=False)
     load = sorted((op for op in outcome.evidence.operations if op.invoke.by_client), key=lambda op: op.process)
     acquires = [op for op in load if op.action == "acquire"]
     assert {op.node for op in acquires if 0.1e9 < op.start_ns < 1.9e9} == {1}

@@ -9,7 +9,7 @@ import knhk
 from checkers.history import CheckEntry
 from faults.kinds.disk import Disk
 from harness.fit.checks.claims import with_least_answers
-from harness.fit.fit import Where, plan_for, transports_for
+from harness.fit.fit import RunTarget, plan_for, transports_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -48,7 +48,7 @@ def test_disks_are_wiped_only_if_the_server_tolerates_it():
 def test_the_loss_of_a_bundled_campaign_ends_at_the_heal():
     plan = for_server("lossy")
     assert plan.cluster.network.loss == 0 and max(planned.fault.loss for planned in plan.faults) == 0.3
-    assert plan_for(read_campaign(bundled()["lossy"]), 0, Where(), source="lossy").cluster.network.loss == 0.3
+    assert plan_for(read_campaign(bundled()["lossy"]), 0, RunTarget(), source="lossy").cluster.network.loss == 0.3
 
 
 def test_a_disk_error_may_miss_a_store_that_is_partitioned_from_its_client():
@@ -63,7 +63,7 @@ def test_a_slow_server_sets_the_time_out():
 
 
 def test_a_server_has_one_run_and_its_own_reasons(tmp_path):
-    where = Where("local", a_server(tmp_path))
+    where = RunTarget("local", a_server(tmp_path))
     assert len(transports_for(read_campaign(bundled()["halves"]), where)) == 1
     reasons = " ".join(campaign_obstacles(read_campaign(bundled()["forgers"]), where, source=""))
     assert "set is an unmodified program" in reasons and "Python class" not in reasons

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 import knhk
 from checkers.compose import check
 from checkers.history import History, NodeEvent
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute, retry_reason
 from harness.run.records.recorder import Recorder
 from harness.search.seeds.neighbours import needs_try_alone
@@ -33,7 +33,7 @@ def run(directory, sees="True", *, type="gset", read="pass", toml="", **workload
     subject = read_subject(a_program(directory, source, type=type, toml=toml))
     workloads = [{"type": type, "rate": 20, "objects": 1, **workload}]
     campaign = knhk.campaign("x", cluster={"nodes": 3}, load={"duration_s": 2, "quiet_s": 0.5}, workloads=workloads)
-    return execute(plan_for(campaign, 1, Where(subject=subject), source="x"), subject=subject, repeat=False)
+    return execute(plan_for(campaign, 1, RunTarget(subject=subject), source="x"), subject=subject, repeat=False)
 
 
 def anomalies(verdict, checker="recovery"):

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -30,7 +30,7 @@ def store(tmp_path):
             f'options = {{ bug = "{bug}", lists = {str(type == "list-append").lower()} }}',
         ]
         (tmp_path / "subject.toml").write_text("\n".join(lines))
-        return Where("sim", read_subject(tmp_path / "subject.toml"))
+        return RunTarget("sim", read_subject(tmp_path / "subject.toml"))
 
     return where
 

@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from checkers.history import FaultEvent
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
@@ -11,7 +11,7 @@ from harness.run.execution import execute
 
 def drawn_plan(subject, seed, campaign="swarm-scenes"):
     """The plan has no standing fault."""
-    plan = plan_for(read_campaign(bundled()[campaign]), seed, Where("sim", subject), source="test")
+    plan = plan_for(read_campaign(bundled()[campaign]), seed, RunTarget("sim", subject), source="test")
     return replace(plan, faults=plan.faults[:1])
 
 

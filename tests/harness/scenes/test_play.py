@@ -12,7 +12,7 @@ from faults.roles import Role
 from harness.explain.event_words import EventWords
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines, size
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.plan.limits import SECOND
 from harness.plan.plan import PlannedOperation
 from harness.run.execution import execute
@@ -152,7 +152,7 @@ def test_shrinking_deletes_scenes_and_the_schedule_tells_each(tmp_path):
     assert sum("scene " in line for line in lines) == 8
     assert any("scene 5: " in line and "pause on node" in line and "the inward ones first" in line for line in lines)
 
-    shrinker = Shrinker(plan, STALE, where=Where("sim", subject), stored=run)
+    shrinker = Shrinker(plan, STALE, where=RunTarget("sim", subject), stored=run)
     list(shrinker.steps())
     assert not is_reactive(shrinker.plan)
     assert size(shrinker.plan) <= 6

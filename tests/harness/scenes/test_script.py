@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from faults.kinds import kind_of
 from faults.kinds.scene_script import ROW_OF, End, Event, FaultKind, Means, Victim, draw_scenes
 from harness.fit.faults.scenes import USED
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -83,7 +83,9 @@ def test_real_nodes_have_no_scenes_and_keep_an_action_with_its_crash(tmp_path):
 
     def kinds_in_swarm(backend):
         campaign = read_campaign(bundled()["swarm-consensus"])
-        plans = [plan_for(campaign, seed, Where(backend, subject), source="test", outline=True) for seed in range(6)]
+        plans = [
+            plan_for(campaign, seed, RunTarget(backend, subject), source="test", outline=True) for seed in range(6)
+        ]
         return {kind_of(planned.fault) for plan in plans for planned in plan.faults}
 
     assert "operator" in kinds_in_swarm("local")

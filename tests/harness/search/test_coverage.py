@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from harness.api.pytest_plugin import summary_lines
-from harness.fit.fit import SIMULATOR, Where
+from harness.fit.fit import SIMULATOR, RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.outcome.outcome import Judged
 from harness.plan.campaign import parse_campaign
@@ -68,7 +68,7 @@ def test_the_summary_of_pytest_names_impossible_faults_only_if_it_is_verbose():
 
 def test_kinds_of_faults_with_one_reason_share_a_line():
     coverage = Coverage()
-    coverage.allow("docker", fault_support(Where("docker", REFERENCE)))
+    coverage.allow("docker", fault_support(RunTarget("docker", REFERENCE)))
     (of_backend,) = (line for line in coverage.lines() if "the docker backend has no" in line)
     (of_subject,) = (line for line in coverage.lines() if "need a program with an adapter" in line)
     assert "ambush" in of_backend and "scenes" in of_backend

@@ -10,7 +10,7 @@ import pytest
 from checkers.compose import check
 from checkers.history import NodeEvent
 from checkers.verdict import Anomaly, CheckResult, Verdict
-from harness.fit.fit import Where
+from harness.fit.fit import RunTarget
 from harness.plan.campaign import Expect, parse_campaign
 from harness.run.execution import TRIES, Result, until_decided
 from harness.run.records.store import RETRIED, RunDirectory
@@ -92,7 +92,7 @@ def swept(tmp_path, monkeypatch):
 
     def swept(shows, seeds=5, until=Until()):  # noqa: B008
         campaign = parse_campaign(TINY.replace("Nothing.", shows), source="tiny")
-        work = Work([CampaignProgress(campaign, Where("local"), iter(range(seeds)), seeds)], 2, tmp_path)
+        work = Work([CampaignProgress(campaign, RunTarget("local"), iter(range(seeds)), seeds)], 2, tmp_path)
         list(search(work, until))
         return work.totals
 

@@ -9,7 +9,7 @@ import pytest
 
 import knhk
 from harness.cli.parser import main
-from harness.fit.fit import SIMULATOR, Where, plan_for
+from harness.fit.fit import SIMULATOR, RunTarget, plan_for
 from harness.plan.campaign import parse_campaign
 from harness.run.after_heal.observer import Observer
 from harness.run.execution import execute
@@ -25,7 +25,7 @@ from tests.harness.aio.programs_here import a_program
 from tests.harness.outcome.test_claims import to_test
 from tests.harness.search.test_timed_sweep import TINY, WRONG
 
-REAL = Where("local")
+REAL = RunTarget("local")
 
 
 @pytest.fixture(autouse=True)
@@ -176,6 +176,6 @@ def test_disks_are_slow_only_during_the_load(tmp_path):
     subject = read_subject(a_program(tmp_path, TIMES_ITS_SYNCS))
     tables = {"cluster": {"nodes": 1, "disk_sync_ms_max": 200}, "load": {"duration_s": 2}}
     campaign = knhk.campaign("x", workloads=[{"type": "gset", "rate": 5}], **tables)
-    outcome = execute(plan_for(campaign, 0, Where(subject=subject), source="x"), subject=subject, repeat=False)
+    outcome = execute(plan_for(campaign, 0, RunTarget(subject=subject), source="x"), subject=subject, repeat=False)
     assert max(op.end_ns - op.start_ns for op in outcome.evidence.ops("add")) > 50e6
     assert max(op.end_ns - op.start_ns for op in outcome.evidence.recovery) < 10e6

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from faults.kinds.kill import Kill
 from faults.partial.runs import list_of
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.listed import tally_of
 from harness.plan.bundled import bundled_file
@@ -34,7 +34,7 @@ CAMPAIGN = read_campaign(bundled_file("partial-faults"))
 
 
 def chain(folder, bug="correct"):
-    return Where(subject=read_subject(chain_with(bug, folder / bug)))
+    return RunTarget(subject=read_subject(chain_with(bug, folder / bug)))
 
 
 def plan_of(where, seed):
@@ -64,7 +64,7 @@ def test_a_planted_bug_is_found_and_the_correct_store_passes_the_same_seed(tmp_p
 
 @pytest.mark.parametrize("name", ["raft", "queue", "causal-store", "gossip-log", "hotstuff", None])
 def test_each_plan_can_be_stored_and_run(name):
-    where = example(name) if name else Where()
+    where = example(name) if name else RunTarget()
     for seed in (0, 11, 12, 40):
         plan = plan_of(where, seed)
         check_plan(plan, "plan")

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from harness.explain.schedule import schedule_lines
 from harness.fit.availability.single_node import DOES_NOT_SERVE
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.search.seeds.seed import run_seed
 from harness.shrink.shrink import Shrinker
@@ -51,7 +51,7 @@ def where(directory, way, keys=""):
     (directory / "store.py").write_text(PROGRAM)
     text = f'name = "store"\nadapter = "store.py"\ntypes = ["gset"]\noptions.way = "{way}"\n{keys}'
     (directory / "subject.toml").write_text(text)
-    return Where("sim", read_subject(directory / "subject.toml"))
+    return RunTarget("sim", read_subject(directory / "subject.toml"))
 
 
 @pytest.mark.parametrize(("way", "validity"), [("correct", "valid"), ("answers-first", "invalid")])

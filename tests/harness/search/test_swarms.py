@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from harness.backends.kind import Finding
 from harness.backends.local import disks
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.outcome.conclusion import NO_EFFECT, conclude
 from harness.plan.bundled import bundled
@@ -20,7 +20,7 @@ EXAMPLES = Path(__file__).parents[3] / "docs" / "examples"
 
 
 def example(name, backend="sim", **fields):
-    return Where(backend, replace(read_subject(EXAMPLES / name / "subject.toml"), **fields))
+    return RunTarget(backend, replace(read_subject(EXAMPLES / name / "subject.toml"), **fields))
 
 
 ASYNC_SET = example("async-set")

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.reading import read_lines
@@ -36,7 +36,7 @@ OPENING = ["opening-race", "opening-power-loss", "opening-latency", "opening-par
 
 
 def example(name, backend="sim", **fields):
-    return Where(backend, replace(read_subject(EXAMPLES / name / "subject.toml"), **fields))
+    return RunTarget(backend, replace(read_subject(EXAMPLES / name / "subject.toml"), **fields))
 
 
 def progress_of(names, where):
@@ -85,7 +85,7 @@ def test_the_opening_of_a_lease_has_the_paused_holders_and_that_of_the_mesh_the_
     assert opening(example("raft", types=("lease",))) == of_lease
     byzantine = {"acceptance", "flawed-commits", "flawed-frames", "flawed-records", "behind", "opening-twins"}
     byzantine.add("greedy-peers")
-    assert byzantine < opening(Where()) and "opening-leader" not in opening(Where())
+    assert byzantine < opening(RunTarget()) and "opening-leader" not in opening(RunTarget())
 
 
 def test_a_short_run_gets_more_seeds_while_its_claim_has_no_evidence():
@@ -136,7 +136,9 @@ def test_nothing_is_shrunk_before_the_opening_has_ended(tmp_path, monkeypatch):
     steps = tmp_path / "steps"
     monkeypatch.setattr("harness.search.seeds.seed.run_seed", partial(fails_at_first, steps))
     monkeypatch.setattr("harness.search.failures.triage.store_and_shrink", partial(shrinks, steps))
-    campaigns = [CampaignProgress(c.campaign, c.where, iter([0]), 1, opens=True) for c in progress_of(OPENING, Where())]
+    campaigns = [
+        CampaignProgress(c.campaign, c.where, iter([0]), 1, opens=True) for c in progress_of(OPENING, RunTarget())
+    ]
     list(search(_NewSeeds(campaigns, store=tmp_path, triage=triage_in(tmp_path)), Until(60)))
     assert steps.read_text().split() == [*["run"] * len(OPENING), "shrink"]
 
@@ -183,7 +185,7 @@ def test_the_users_campaigns_and_on_real_nodes_the_first_ones_come_before_the_ch
 
 
 def test_a_long_run_of_another_campaign_leaves_the_second_worker_to_the_swarms():
-    halves, _, swarm = campaigns = progress_of(["halves", "kills", "swarm-gossip"], Where())
+    halves, _, swarm = campaigns = progress_of(["halves", "kills", "swarm-gossip"], RunTarget())
     end_a_run(swarm, 100)
     assert next_campaign(campaigns) is not swarm
     halves.batches_running = 1
@@ -259,7 +261,7 @@ def test_a_swarm_on_real_nodes_slows_down_with_the_restarts_and_its_clients_do_n
 )
 def test_slow_restarts_lengthen_a_load_of_which_a_share_must_succeed(name, restart_s, load_s, monkeypatch):
     monkeypatch.setattr("harness.fit.fit.usable_cores", lambda: 64)  # few cores would lengthen it further
-    campaign, where = read_campaign(bundled()[name]), Where("local")
+    campaign, where = read_campaign(bundled()[name]), RunTarget("local")
     usual = plan_for(campaign, 1, where, source="-")
     longer = plan_for(campaign, 1, replace(where, restart_s=restart_s), source="-")
     assert longer.load_ns == (load_s * 10**9 if load_s else usual.load_ns) and longer.faults == usual.faults
@@ -278,7 +280,7 @@ def test_swarms_on_real_nodes_wait_for_the_time_of_a_restart_and_get_it(tmp_path
 
 @pytest.mark.parametrize(("peer_messages", "second", "repeats"), [(0, "pauses", False), (9, "opening-latency", True)])
 def test_nodes_that_send_each_other_nothing_get_a_pause_and_no_second_partition(peer_messages, second, repeats):
-    campaigns = progress_of(["opening-race", "opening-latency", "anything", "halves", "pauses"], Where())
+    campaigns = progress_of(["opening-race", "opening-latency", "anything", "halves", "pauses"], RunTarget())
     order = []
     for _ in range(15):
         progress = next_campaign(campaigns)
@@ -293,7 +295,7 @@ def test_nodes_that_send_each_other_nothing_get_a_pause_and_no_second_partition(
 
 
 def test_the_pauses_come_before_cheaper_campaigns_because_the_opening_has_none():
-    campaigns = progress_of(["anything", "early-power-cut", "halves", "pauses"], Where())
+    campaigns = progress_of(["anything", "early-power-cut", "halves", "pauses"], RunTarget())
     assert next_campaign(campaigns).campaign.name == "pauses"
 
 

@@ -5,7 +5,7 @@ import pytest
 from faults.words import ONE_LINK
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.shrink.certain_links import with_one_certain_link
@@ -44,7 +44,7 @@ def where(tmp_path_factory):
     folder = tmp_path_factory.mktemp("once")
     (folder / "sends_once.py").write_text(SENDS_ONCE)
     (folder / "s.toml").write_text('name = "once"\npython = "sends_once:Node"\ntypes = ["gset"]')
-    return Where("sim", read_subject(folder / "s.toml"))
+    return RunTarget("sim", read_subject(folder / "s.toml"))
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ from harness.explain.leaders import without_questions
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import fingerprint, size
 from harness.explain.steps import Step, step_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.shrink import clues
@@ -55,7 +55,7 @@ def where(tmp_path_factory):
     folder = tmp_path_factory.mktemp("turns")
     (folder / "adapter.py").write_text(ADAPTER)
     (folder / "s.toml").write_text('name = "turns"\nadapter = "adapter.py"\ntypes = ["register"]\noffers = ["leader"]')
-    return Where("sim", read_subject(folder / "s.toml"))
+    return RunTarget("sim", read_subject(folder / "s.toml"))
 
 
 def failed_run(where):

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.shrink import real_shrink
@@ -46,7 +46,7 @@ def where(tmp_path_factory):
     folder = tmp_path_factory.mktemp("memory")
     (folder / "adapter.py").write_text(ADAPTER)
     (folder / "s.toml").write_text('name = "memory"\nadapter = "adapter.py"\ntypes = ["register", "gset"]')
-    return Where("sim", read_subject(folder / "s.toml"))
+    return RunTarget("sim", read_subject(folder / "s.toml"))
 
 
 def failed_run(where, nodes, workload, faults):

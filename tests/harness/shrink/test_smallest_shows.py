@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from harness.cli.parser import main
 from harness.explain.render import failing_anomalies
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.run.records.store import RunDirectory, read_verdict
@@ -42,7 +42,7 @@ class Ids:
 def where(tmp_path):
     (tmp_path / "adapter.py").write_text(ADAPTER)
     (tmp_path / "s.toml").write_text('name = "ids"\nadapter = "adapter.py"\ntypes = ["unique-ids"]')
-    return Where("sim", read_subject(tmp_path / "s.toml"))
+    return RunTarget("sim", read_subject(tmp_path / "s.toml"))
 
 
 def stored_run(where, path, *kills):

@@ -8,7 +8,7 @@ from checkers.compose import traits_of
 from checkers.traits import Property, Traits
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size, targets
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.run.records.store import RunDirectory, read_verdict
@@ -49,7 +49,7 @@ def where(tmp_path_factory):
     (folder / "traits_node.py").write_text(SENDS_ONCE)
     (folder / "traits_checkers.py").write_text(CHECKERS)
     (folder / "s.toml").write_text('name = "once"\npython = "traits_node:Node"\ntypes = ["gset"]')
-    return Where("sim", read_subject(folder / "s.toml"))
+    return RunTarget("sim", read_subject(folder / "s.toml"))
 
 
 def anomaly_of(checker):

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 import knhk
 from harness.fit.availability.service_stops import POOR_NETWORK, why_service_may_stop
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.commands import DIRECTORY
@@ -178,7 +178,7 @@ def test_a_project_starts_on_a_good_network_in_a_campaign_with_a_very_slow_one(p
     text = f"{CAMPAIGN}network = {{ latency_ms = 300 }}\n[fit]\n"
     campaign = parse_campaign(text.encode(), source="far")
     campaign = replace(campaign, is_bundled=True, fit=replace(campaign.fit, enabled=True))
-    result = run_seed(campaign, 0, Where("sim", read_subject(project.subject)), None)
+    result = run_seed(campaign, 0, RunTarget("sim", read_subject(project.subject)), None)
     assert result.as_expected and result.rule is None
 
 
@@ -193,7 +193,7 @@ def test_a_run_without_answers_is_left_out_only_if_its_faults_take_a_whole_role_
     project.write({"store": script(front), "back": script("nc -ll -p 80 -e true", deploy={"replicas": backs})})
     text = f'{CAMPAIGN}faults = [{{ fault = "kill", role = "back", pick = 1 }}]\nfit.enabled = true'
     campaign = replace(parse_campaign(text.encode(), source="away"), is_bundled=True)
-    result = run_seed(campaign, 0, Where("sim", read_subject(project.subject)), None)
+    result = run_seed(campaign, 0, RunTarget("sim", read_subject(project.subject)), None)
     assert (result.validity, result.rule) == ("unknown", rule)
 
 
@@ -201,5 +201,5 @@ def test_a_run_without_answers_is_left_out_only_if_its_faults_take_a_whole_role_
 def test_which_bundled_networks_a_project_need_not_serve_on(project, name, is_unclaimed):
     project.write({"store": script(f"exec {' '.join(SERVE)}"), "back": script("nc -ll -p 80 -e true")})
     subject, campaign = read_subject(project.subject), read_campaign(bundled()[name])
-    plan = plan_for(campaign, 0, Where("sim", subject), source=name)
+    plan = plan_for(campaign, 0, RunTarget("sim", subject), source=name)
     assert (why_service_may_stop(plan, subject, campaign=campaign) == POOR_NETWORK) == is_unclaimed

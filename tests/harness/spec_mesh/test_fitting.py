@@ -3,7 +3,7 @@
 import pytest
 
 from faults.kinds import kind_of
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.attacks import STRATEGY, WRONG_KEY, attack_words
 from harness.plan.bundled import bundled
@@ -27,7 +27,7 @@ def subject_with(tmp_path):
 
 
 def plan_of(name, subject, backend="local", seed=0):
-    return plan_for(read_campaign(bundled()[name]), seed, Where(backend, subject), source=name)
+    return plan_for(read_campaign(bundled()[name]), seed, RunTarget(backend, subject), source=name)
 
 
 def options_of(plan):
@@ -85,7 +85,7 @@ def test_no_other_bundled_campaign_runs_without_a_checker_that_it_names(subject_
     for name, file in bundled().items():
         campaign = read_campaign(file)
         if named := {check.name for check in campaign.checks}:
-            plan = plan_for(campaign, 0, Where(backend, subject), source=name, outline=True)
+            plan = plan_for(campaign, 0, RunTarget(backend, subject), source=name, outline=True)
             lost = named - options_of(plan).keys() - MAY_LOSE.get(name, set())
             assert not lost or plan_obstacles(plan, backend, subject), name
 

@@ -4,7 +4,7 @@ import pytest
 
 import knhk
 from harness.explain.untested import untested_actions
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.adapter.absent_actions import absent_actions
@@ -89,6 +89,6 @@ def test_a_run_sends_no_cas_and_says_so_but_a_stored_plan_keeps_its_operations(t
 
 @pytest.mark.parametrize(("source", "has_cas"), [(PLAIN, False), (WITH_CAS, True)])
 def test_no_write_of_a_swarm_turns_into_an_absent_cas(tmp_path, source, has_cas):
-    where, swarm = Where("local", read_subject(a_subject(tmp_path, source))), bundled()["swarm-consensus"]
+    where, swarm = RunTarget("local", read_subject(a_subject(tmp_path, source))), bundled()["swarm-consensus"]
     plans = [plan_for(read_campaign(swarm), seed, where, source="test") for seed in range(4)]
     assert any(op.chained for plan in plans for op in plan.operations) == has_cas

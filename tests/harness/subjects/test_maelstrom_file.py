@@ -9,7 +9,7 @@ from faults.kinds.link import Link
 from faults.link import LinkPolicy
 from faults.planned import capabilities_needed
 from harness.explain.conditions import condition_lines
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.abilities import capability_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
@@ -35,7 +35,7 @@ def read(tmp_path):
 
 
 def planned(subject, name, seed=0):
-    return plan_for(read_campaign(bundled()[name]), seed, Where("sim", subject), source=name)
+    return plan_for(read_campaign(bundled()[name]), seed, RunTarget("sim", subject), source=name)
 
 
 def swarm_faults(subject):
@@ -127,7 +127,7 @@ def test_a_users_campaign_stays_within_the_protocol_too(read):
     faults = [{ fault = "link", late = 0.5 }, { fault = "kill", pick = 1 }]
     """
     subject = read()
-    plan = plan_for(parse_campaign(text, source="mine"), 0, Where("sim", subject), source="mine")
+    plan = plan_for(parse_campaign(text, source="mine"), 0, RunTarget("sim", subject), source="mine")
     options = {check.name: check.options for check in plan.checks}
     assert options["set_full"]["stale_reads"]
     assert options["exposure"]["services"]

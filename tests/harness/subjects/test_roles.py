@@ -10,7 +10,7 @@ import pytest
 import knhk
 from faults.kinds.kind import LinksFault
 from faults.roles import exposed
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import CAMPAIGNS
 from harness.plan.campaign import campaign_from, read_campaign
@@ -86,12 +86,12 @@ asyncio.run(main())''']
 
 def plan_of(subject, seed=0, **tables):
     tables = {"name": "x", "shows": "x", "workloads": [{"type": "gset"}], **tables}
-    return plan_for(campaign_from(tables, source="x"), seed, Where("local", subject), source="x")
+    return plan_for(campaign_from(tables, source="x"), seed, RunTarget("local", subject), source="x")
 
 
 def bundled(name, subject, seed=0):
     (path,) = CAMPAIGNS.rglob(f"{name}.toml")
-    return plan_for(read_campaign(path), seed, Where("local", subject), source=name, outline=True)
+    return plan_for(read_campaign(path), seed, RunTarget("local", subject), source=name, outline=True)
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from harness.backends.containers.compose import binds, program
 from harness.cli.init import WORKFLOW, init_compose
 from harness.cli.init_survey import compose_files_in
 from harness.cli.parser import main
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import read_campaign
 from harness.plan.commands import DIRECTORY
 from harness.plan.plan import nodes_under
@@ -243,6 +243,6 @@ def test_the_campaign_of_init_fits_the_project_and_kills_each_container(tmp_path
     file = tmp_path / "subject.toml"
     file.write_text(file.read_text().replace('["gset"]', f'["{workload}"]'))
     subject = read_subject(file)
-    plan = plan_for(read_campaign(tmp_path / "campaigns/my-campaign.toml"), 0, Where("docker", subject), source="x")
+    plan = plan_for(read_campaign(tmp_path / "campaigns/my-campaign.toml"), 0, RunTarget("docker", subject), source="x")
     assert nodes_under(Kill, plan.faults) == tuple(range(len(subject.compose_project.nodes)))
     assert {entry.workload or entry.type for entry in plan.objects} == {workload}

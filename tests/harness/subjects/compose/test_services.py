@@ -4,7 +4,7 @@ import pytest
 
 from faults.kinds.kill import Kill
 from harness.backends import registry
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -169,7 +169,7 @@ def test_ordinary_keys_are_not_refused(subject_of):
 
 
 def plan_of(subject, campaign, backend="docker"):
-    return plan_for(read_campaign(bundled()[campaign]), 0, Where(backend, subject), source=campaign)
+    return plan_for(read_campaign(bundled()[campaign]), 0, RunTarget(backend, subject), source=campaign)
 
 
 def test_processes_of_this_machine_cannot_run_a_compose_project(subject_of, monkeypatch):
