@@ -8,7 +8,7 @@ from math import inf
 from checkers.evidence.evidence import Evidence
 from checkers.history import ENDS_LOAD, FaultEvent
 from harness.explain.steps import Step
-from harness.run.reactive.actor import SCENE
+from harness.run.reactive.actor import SCENE_KEY
 
 SCENES_SHOWN = 30
 """A schedule folds none of so many scenes.  A bundled run has about twenty."""
@@ -16,7 +16,7 @@ SCENES_SHOWN = 30
 
 def tells_a_scene(event: FaultEvent) -> bool:
     """That also holds for the event which says why the scenes have ended the load."""
-    return SCENE in event.evidence or ENDS_LOAD in event.evidence
+    return SCENE_KEY in event.evidence or ENDS_LOAD in event.evidence
 
 
 def last_scenes(evidence: Evidence, cited: Collection[int], count: int) -> list[int]:

@@ -32,9 +32,9 @@ from harness.pack.ignored import DockerIgnores
 from harness.pack.privacy import Privacy
 from harness.plan.plan import Plan
 from harness.run.programs.builds import FILES_MAX
-from harness.run.programs.commands import starts_of
-from harness.run.programs.imports import OURS, SOURCE_BYTES_MAX, imports_of, is_installed, syntax_of
-from harness.run.programs.record import directories_of, paths_in, versions_in
+from harness.run.programs.commands import start_commands
+from harness.run.programs.imports import HARNESS_PACKAGES, SOURCE_BYTES_MAX, imports_of, is_installed, parse_source
+from harness.run.programs.record import import_directories, paths_in, subject_versions
 from harness.subjects.own_code import adapter_files, class_modules
 from harness.subjects.subject import Subject, previous_of
 from harness.support.errors import BadInput, require
@@ -90,7 +90,7 @@ class Needs:
         directories = list(dict.fromkeys([*map(Path, subject.python_path), *named]))
         parts = [plan.objects, plan.faults, plan.checks, plan.invariants, subject.types, subject.invariants]
         for module in dict.fromkeys(_REFERENCE.findall(msgspec.json.encode(parts).decode())):
-            if module.partition(".")[0] not in OURS or plan.python_path:
+            if module.partition(".")[0] not in HARNESS_PACKAGES or plan.python_path:
                 self.python_path += self._add_python([], directories, [module])
         self.python_path = list(dict.fromkeys(self.python_path))
 
@@ -106,8 +106,8 @@ class Needs:
         self._add_python([], [directory], class_modules(subject))
         for adapter in adapter_files(subject):
             self._homes.append(root_of(adapter.parent))
-            self._add_python([adapter], directories_of(adapter))
-        for start in starts_of(subject, nodes):
+            self._add_python([adapter], import_directories(adapter))
+        for start in start_commands(subject, nodes):
             for path in paths_in(start, subject):
                 self._add_path(path)
         for file in compose_files:
@@ -163,7 +163,7 @@ class Needs:
         return [directory if directory in directories else self.root for directory in imports.files.values()]
 
     def _add_named_by_python(self, file: Path) -> None:
-        for text, is_path in _strings_in_code(syntax_of(file)):
+        for text, is_path in _strings_in_code(parse_source(file)):
             for word in {text, *text.split()}:
                 self._add_named(file.parent / word.lstrip("/"), only_files=not is_path, by=file)
 
@@ -197,7 +197,7 @@ class Needs:
         if file in self.files or len(self.files) > FILES_MAX or not self.privacy.admits(file):
             return
         if file.suffix == ".py":
-            self._add_python([file], directories_of(file))
+            self._add_python([file], import_directories(file))
             return
         self.files[file] = None
         if file.suffix == ".class":
@@ -232,7 +232,7 @@ class Needs:
 
 def _with_previous(plan: Plan, subject: Subject) -> list[Subject]:
     """The copy of a subject's file still names its previous version, even if this plan does not start that."""
-    versions = versions_in(plan, subject)
+    versions = subject_versions(plan, subject)
     if subject.previous and len(versions) == 1:
         with suppress(BadInput):
             versions.append(previous_of(subject))

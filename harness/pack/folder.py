@@ -32,8 +32,8 @@ from harness.plan.plan import Plan, encode_plan
 from harness.plan.stored_plan import read_plan
 from harness.report.run_page import HERE, run_page
 from harness.report.stored import read_run
-from harness.run.programs.commands import starts_of
-from harness.run.programs.record import package_named, programs_on, secrets_in
+from harness.run.programs.commands import start_commands
+from harness.run.programs.record import installed_package, programs_on, secrets_in
 from harness.run.records.packed import PACK, PAGE, README, Packed
 from harness.run.records.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, read_verdict
 from harness.run.records.versions import versions
@@ -92,7 +92,7 @@ class _Packer:
         self._stored_programs = read_header(run / HISTORY).programs
         self._build_problem = self._build()
         self._programs = programs_on(self._where.backend, plan, subject)
-        self._secrets = secrets_in(subject, starts_of(subject, plan.cluster.nodes))
+        self._secrets = secrets_in(subject, start_commands(subject, plan.cluster.nodes))
         self._secrets.find_in_table({"plan": msgspec.to_builtins([*plan.faults, *plan.checks])}, PLAN)
         self._plan = plan
 
@@ -153,7 +153,7 @@ class _Packer:
             left_out=copies.left_out | named | removed,
             secrets=[secret for value, secret in self._secrets.found.items() if value in self._secrets.replaced],
             variables={**shown, **project_name},
-            packages=list(filter(None, map(package_named, sorted(needs.packages)))),
+            packages=list(filter(None, map(installed_package, sorted(needs.packages)))),
             outside=sorted(map(copies.cleaned, {*map(str, needs.outside), *named_programs})),
             with_senders_paths=copies.with_senders_paths,
             rebuilt=[copies.cleaned(build.line()) for build in other_builds(self._stored_programs, self._programs)],

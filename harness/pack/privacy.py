@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from harness.pack.ignored import DockerIgnores, GitIgnores
-from harness.run.programs.builds import NO_SOURCES
+from harness.run.programs.builds import SKIPPED_DIRECTORIES
 from harness.run.records.store import PLAN
 
 
@@ -49,7 +49,7 @@ class Privacy:
             if PLAN in names:
                 directories.clear()
                 continue
-            entered = [name for name in directories if not name.startswith(".") and name not in NO_SOURCES]
+            entered = [name for name in directories if not name.startswith(".") and name not in SKIPPED_DIRECTORIES]
             directories.clear()
             for path in sorted(filter(is_wanted, (Path(parent, name) for name in (*entered, *names)))):
                 reason = self._reason_against(path, builds)

@@ -18,7 +18,7 @@ from harness.pack.contents import Contents
 from harness.pack.tries import Tries, tries_needed
 from harness.report.markdown import fenced, literal
 from harness.report.stored import StoredRun
-from harness.run.programs.commands import RUN
+from harness.run.programs.commands import RUN_DIRECTORY
 from harness.run.programs.images import is_image
 from harness.run.records.packed import PACK, PAGE, SUBJECT
 from harness.run.records.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, messages_if_readable
@@ -100,7 +100,11 @@ def _programs(header: Header, contents: Contents) -> Iterator[str]:
     if contents.packed.files:
         yield f"A replay builds an image only if your engine lacks it, or if you have changed a file in {SUBJECT}/."
     if commands := [shlex.join(program.command) for program in header.programs if program.command]:
-        note = f" {RUN} stands for the run's own directory." if any(f"{RUN}/" in line for line in commands) else ""
+        note = (
+            f" {RUN_DIRECTORY} stands for the run's own directory."
+            if any(f"{RUN_DIRECTORY}/" in line for line in commands)
+            else ""
+        )
         yield f"The first node starts so.{note}"
         yield _code(*commands)
     if header.subject is not None:

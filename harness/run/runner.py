@@ -25,7 +25,7 @@ from harness.run.after_heal.long_wait import wait_for_lost_writes
 from harness.run.after_heal.observer import Observer
 from harness.run.after_heal.recovery import Recovery
 from harness.run.after_heal.resends import resend_jobs
-from harness.run.faults.leader import Following
+from harness.run.faults.leader import LeaderTracker
 from harness.run.faults.nemesis import FaultObstacles, Faults
 from harness.run.load.clients import Clients
 from harness.run.load.decisions import Decisions
@@ -55,7 +55,7 @@ class Runner:
         self.recorder = recorder
         # A load with a latency budget never waits.  It would omit just the requests that a restart makes slow.
         self._timetable = Timetable(backend, may_wait=not has_virtual_time(backend.name) and not plan.punctual)
-        following = Following(backend, plan.electable, plan.takers)
+        following = LeaderTracker(backend, plan.electable, plan.takers)
         self.clients = Clients(plan, backend, recorder, following, self._timetable)
         self.faults = Faults(plan, backend, recorder, self.clients, obstacles_to)
         self._decisions = Decisions(plan, backend, recorder)

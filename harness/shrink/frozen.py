@@ -20,9 +20,9 @@ from faults.kinds.lie import Lie
 from faults.kinds.reactive import ReactiveFault
 from faults.planned import At, PlannedFault
 from harness.plan.plan import Plan, PlannedOperation
-from harness.run.faults.nemesis import AS_PLANNED
-from harness.run.reactive.ambush.requests import CLIENT
-from harness.run.reactive.scenes.requests import CLIENTS
+from harness.run.faults.nemesis import PLANNED_FAULT_KEY
+from harness.run.reactive.ambush.requests import CLIENT_PREFIX
+from harness.run.reactive.scenes.requests import CLIENT_PREFIXES
 from harness.run.records.log import load_begins
 from harness.shrink.http_steps import as_steps, stands_for_hits
 
@@ -89,9 +89,9 @@ def _faults(plan: Plan, history: History) -> Iterator[PlannedFault]:
     in_force_at = {event.fault: event.t for event in reversed(events) if event.stage == "observed"}
     load_end_ns = load_begins(history) + plan.load_ns
     for event in events:
-        if AS_PLANNED not in event.evidence or event.t >= load_end_ns:
+        if PLANNED_FAULT_KEY not in event.evidence or event.t >= load_end_ns:
             continue
-        planned = msgspec.json.decode(str(event.evidence[AS_PLANNED]), type=PlannedFault)
+        planned = msgspec.json.decode(str(event.evidence[PLANNED_FAULT_KEY]), type=PlannedFault)
         end_ns = lifted_at.get(event.fault, load_end_ns)
         duration_ns = max(1, end_ns - in_force_at.get(event.fault, event.t))
         yield replace(planned, duration_ns=duration_ns if end_ns < load_end_ns else None)
@@ -102,7 +102,11 @@ def _operations(plan: Plan, history: History) -> Iterator[PlannedOperation]:
     planned_ids = {op.id for op in plan.operations}
     load_start_ns = load_begins(history)
     for event in history.events:
-        if isinstance(event, Invoke) and event.process.startswith((CLIENT, *CLIENTS)) and event.op not in planned_ids:
+        if (
+            isinstance(event, Invoke)
+            and event.process.startswith((CLIENT_PREFIX, *CLIENT_PREFIXES))
+            and event.op not in planned_ids
+        ):
             client, at_ns = event.process.rpartition(".")[0], event.t - load_start_ns
             type = types[event.object]
             yield PlannedOperation(event.op, at_ns, client, event.node, event.object, type, event.action, event.value)

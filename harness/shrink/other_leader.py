@@ -13,12 +13,12 @@ from msgspec.structs import replace
 from faults.descriptions import redescribed
 from faults.planned import At, PlannedFault
 from harness.plan.plan import Plan
-from harness.run.faults.leader import aimed
+from harness.run.faults.leader import aim_at_leader
 
 
 def turned(planned: PlannedFault, by: int, count: int) -> PlannedFault:
     """Return the fault with each node's number raised by `by`, in a circle.  A fault at the leader then hits `by`."""
-    return redescribed(replace(aimed(planned, by, count), what=planned.what))
+    return redescribed(replace(aim_at_leader(planned, by, count), what=planned.what))
 
 
 def endings(plan: Plan) -> Iterator[Plan]:

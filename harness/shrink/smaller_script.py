@@ -18,7 +18,7 @@ from faults.kinds.scene_script import Scene
 from faults.kinds.scenes import Scenes
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.run.reactive.actor import SCENE
+from harness.run.reactive.actor import SCENE_KEY
 from harness.shrink.clues import first_anomaly
 from harness.shrink.passes import Best, Change, Pass, each, fewer
 from harness.shrink.simpler import nudged
@@ -89,7 +89,7 @@ def _plainer(fields: dict[str, Any], plan: Plan) -> Plan:
 def _scenes_before(run: Result, target: str) -> int:
     """Return how many scenes have had their fault when the first anomaly shows."""
     anomaly = first_anomaly(run, target)
-    lines = [line for line, event in run.evidence.faults if SCENE in event.evidence]
+    lines = [line for line, event in run.evidence.faults if SCENE_KEY in event.evidence]
     return sum(anomaly is None or line < max(anomaly.events) for line in lines)
 
 

@@ -31,7 +31,7 @@ SEARCH_NS = 10 * SECOND
 """A fault waits this long for an election, or for the campaign's `deadline_s` if that is longer."""
 
 
-def elected(named: Mapping[int, int], *, votes_min: int = 1) -> int | None:
+def elected_leader(named: Mapping[int, int], *, votes_min: int = 1) -> int | None:
     """Return the leader, given the node that each answering node has named."""
     votes = Counter(leader for leader in named.values() if named.get(leader) == leader)
     most = max([votes_min, *votes.values()])
@@ -51,7 +51,7 @@ async def find_leader(backend: Backend, count: int, *, within_ns: int, cancelled
         await sleep(backend, POLL_NS)
 
 
-class Following:
+class LeaderTracker:
     """Knows the latest leader among `nodes`, for clients that follow it.  Asks only between `start` and `stop`."""
 
     def __init__(self, backend: Backend, count: int, nodes: Collection[int]) -> None:
@@ -83,11 +83,11 @@ def _ask(backend: Backend, count: int) -> Future[int | str]:
     def answered(node: int, answer: Answer) -> None:
         if answer.outcome == "ok" and answer.value in agents:
             named[node] = agents.index(answer.value)
-        if (leader := elected(named, votes_min=len(agents) // 2 + 1)) is not None:
+        if (leader := elected_leader(named, votes_min=len(agents) // 2 + 1)) is not None:
             found.set(leader)  # a silent node cannot change a majority
 
     def done(answers: dict[int, Answer]) -> None:
-        leader = elected(named)
+        leader = elected_leader(named)
         texts = (clip(repr(answers[node].error or answers[node].value), 120) for node in sorted(answers)[:7])
         found.set(f"no leader was found; the nodes answered {', '.join(texts)}" if leader is None else leader)
 
@@ -96,7 +96,7 @@ def _ask(backend: Backend, count: int) -> Future[int | str]:
     return found
 
 
-def aimed(planned: PlannedFault, leader: int, count: int) -> PlannedFault:
+def aim_at_leader(planned: PlannedFault, leader: int, count: int) -> PlannedFault:
     """Return the fault on real nodes, if one of the first `count` nodes leads."""
     fault, real = planned.fault, f"node {leader} leads"
     if isinstance(fault, LinksFault):

@@ -39,7 +39,7 @@ from harness.plan.steps import planned_fault, planned_operation
 from harness.run.faults.burst import BurstOfLoad
 from harness.run.faults.failover import AbsentNode
 from harness.run.faults.lag import LaggingNode
-from harness.run.faults.leader import SEARCH_NS, aimed, find_leader
+from harness.run.faults.leader import SEARCH_NS, aim_at_leader, find_leader
 from harness.run.faults.members import MemberChange, wait_for_turn
 from harness.run.faults.operator import OperatorAction
 from harness.run.faults.sent_request import SentRequest
@@ -57,7 +57,7 @@ from harness.support.named import describe
 CALLS_MAX = 10_000
 OVERTIME_NS = 60 * SECOND
 """A user's fault may make so many calls, and go on for so long after the load."""
-AS_PLANNED = "planned"
+PLANNED_FAULT_KEY = "planned"
 """The key under which the history has a fault that a reactive fault has started, as the JSON of a plan."""
 
 M = TypeVar("M", bound=Callable[..., Coroutine[Any, Any, Any]])
@@ -225,7 +225,7 @@ class Injection:
             self._skip(NotDone(found, {"needs": needs}), entry=fault_entry(self.planned))
         else:
             self.leader = found
-            self.planned, self._in_plan = aimed(self.planned, found, count), False
+            self.planned, self._in_plan = aim_at_leader(self.planned, found, count), False
             await self._live(self._actor())
 
     def _skip(self, error: NotDone, **more: Any) -> None:
@@ -241,7 +241,7 @@ class Injection:
         else:
             evidence: Proof = {"needs": ",".join(planned.fault.needs())}
             if self._is_strike:
-                evidence[AS_PLANNED] = msgspec.json.encode(storable(planned)).decode()
+                evidence[PLANNED_FAULT_KEY] = msgspec.json.encode(storable(planned)).decode()
             self._record("injected", evidence, planned.what, entry=fault_entry(planned))
         try:
             first = await self._step(fault.start)

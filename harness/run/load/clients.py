@@ -34,7 +34,7 @@ from harness.plan.method_calls import for_history, time_limit_ns
 from harness.plan.plan import Plan, PlannedOperation, requests_of
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Workload
-from harness.run.faults.leader import Following
+from harness.run.faults.leader import LeaderTracker
 from harness.run.load.chain import Chain
 from harness.run.load.twin_writes import TwinWrites
 from harness.run.records.recorder import Recorder
@@ -109,7 +109,7 @@ class Client:
         timeout_ns: int,
         objects: Mapping[str, ObjectEntry] = {},
         twins: TwinWrites | None = None,
-        following: Following | None = None,
+        following: LeaderTracker | None = None,
         pauses: Pauses | None = None,
         chain: Chain | None = None,
         acknowledgements: Acknowledgements | None = None,
@@ -334,7 +334,7 @@ class Clients:
         plan: Plan,
         backend: Connection,
         recorder: Recorder,
-        following: Following | None = None,
+        following: LeaderTracker | None = None,
         timetable: Timetable | None = None,
     ) -> None:
         self.timetable = timetable or Timetable(backend)

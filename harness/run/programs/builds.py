@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 FILES_MAX = 5000
 """So many files of a directory are looked at."""
-NO_SOURCES = {"__pycache__", "node_modules", "venv", "site-packages"}
+SKIPPED_DIRECTORIES = {"__pycache__", "node_modules", "venv", "site-packages"}
 _VERSION_IN_NAME = re.compile(r"-(\d[\w.+-]*)(?=\.jar$)")
 _GO_MODULE = re.compile(rb"\xe6path\t[^\n]{1,300}\nmod\t[^\t\n]{1,300}\t(v\d[\w.+-]{1,80})\t")
 """The build information that Go's linker writes.  A program that was built from a checkout may have no version."""
@@ -58,7 +58,9 @@ def files_below(directory: Path, suffixes: Iterable[str] = ("",)) -> list[Path]:
 
 def _walk(directory: Path) -> Iterator[Path]:
     for parent, directories, names in os.walk(directory):
-        directories[:] = sorted(name for name in directories if not name.startswith(".") and name not in NO_SOURCES)
+        directories[:] = sorted(
+            name for name in directories if not name.startswith(".") and name not in SKIPPED_DIRECTORIES
+        )
         yield from (Path(parent, name) for name in sorted(names))
 
 

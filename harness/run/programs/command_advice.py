@@ -11,7 +11,7 @@ from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 
-from harness.run.programs.commands import starts_of
+from harness.run.programs.commands import start_commands
 from harness.subjects.adapter.adapter import WrongAdapter
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError
@@ -27,7 +27,7 @@ def command_advice(subject: Subject, nodes: int, error: HostError) -> list[str]:
         return []
     failure = "\n".join([str(error), *getattr(error, "__notes__", ())])  # the notes have the end of the node's log
     lines: list[str] = []
-    for start in starts_of(subject, nodes):
+    for start in start_commands(subject, nodes):
         lines += _about_shell(start.words)
         if not subject.image:  # a container does not see the project's files
             lines += _about_paths(start.words, subject.directory, failure)

@@ -17,21 +17,21 @@ from harness.subjects.adapter.cluster import cluster_of
 from harness.subjects.adapter.recipe import Recipe
 from harness.subjects.subject import Subject
 
-RUN = "RUN"
+RUN_DIRECTORY = "RUN_DIRECTORY"
 """Stands in a command for the directory of the run, which has the nodes' disks."""
 
 
-class Start(NamedTuple):
+class StartCommand(NamedTuple):
     """One command, and the variables that the adapter adds for it."""
 
     words: tuple[str, ...]
     environment: dict[str, str]
 
 
-def starts_of(subject: Subject, nodes: int) -> list[Start]:
+def start_commands(subject: Subject, nodes: int) -> list[StartCommand]:
     """Return the commands of the first node of each role.  A class and an asyncio program have none."""
     if subject.maelstrom or subject.command:
-        return [Start(tuple(subject.maelstrom_command if subject.maelstrom else subject.command), {})]
+        return [StartCommand(tuple(subject.maelstrom_command if subject.maelstrom else subject.command), {})]
     starts = []
     for node in first_nodes(subject):
         own = subject.on_node(node)
@@ -46,7 +46,7 @@ def first_nodes(subject: Subject) -> list[int]:
 
 
 @lru_cache(maxsize=16)
-def _ask_adapter(subject: Subject, node: int, nodes: int, adapter: Stamp, variables: object) -> list[Start]:
+def _ask_adapter(subject: Subject, node: int, nodes: int, adapter: Stamp, variables: object) -> list[StartCommand]:
     """`variables` is only a part of the cache's key, because an adapter may read the environment."""
     with tempfile.TemporaryDirectory(prefix="knhk-commands-") as directory, redirect_stdout(io.StringIO()):
         roles = subject.layout
@@ -62,7 +62,9 @@ def _ask_adapter(subject: Subject, node: int, nodes: int, adapter: Stamp, variab
             return _starts(recipe, hosts[node], directory)
 
 
-def _starts(recipe: Recipe, host: Host, directory: str) -> list[Start]:
+def _starts(recipe: Recipe, host: Host, directory: str) -> list[StartCommand]:
     environment = recipe.environment(host)
     commands = [*recipe.commands(host), *recipe.init_commands(host)]
-    return [Start(tuple(word.replace(directory, RUN) for word in words), environment) for words in commands]
+    return [
+        StartCommand(tuple(word.replace(directory, RUN_DIRECTORY) for word in words), environment) for words in commands
+    ]

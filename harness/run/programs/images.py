@@ -12,12 +12,12 @@ from harness.subjects.images.cache import unpacked
 from harness.subjects.subject import Subject
 from harness.support.errors import BadInput, HostError
 
-IMAGE = "image of "
+IMAGE_PREFIX = "image of "
 """Begins the name of a program that is an image.  The service follows.  The version is the image's name."""
 
 
 def is_image(program: ProgramEntry) -> bool:
-    return program.name.startswith(IMAGE)
+    return program.name.startswith(IMAGE_PREFIX)
 
 
 def image_names(subject: Subject, backend: str) -> dict[str, str]:
@@ -37,4 +37,4 @@ def images_on(backend: str, names: Mapping[str, str]) -> Iterator[ProgramEntry]:
             ids[name] = unpacked(name).id if has_virtual_time(backend) else engine.inspect(name).engine_id
     for service, name in names.items():
         if name in ids:
-            yield ProgramEntry(f"{IMAGE}{service}", ids[name].removeprefix("sha256:"), name)
+            yield ProgramEntry(f"{IMAGE_PREFIX}{service}", ids[name].removeprefix("sha256:"), name)

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from harness.run.programs.builds import FILES_MAX, Stamp, stamp_of
 from harness.support.places import ROOT
 
-OURS = {"knhk", "knhk_mesh", "harness", "faults", "checkers"}
+HARNESS_PACKAGES = {"knhk", "knhk_mesh", "harness", "faults", "checkers"}
 SOURCE_BYTES_MAX = 4 << 20
 
 
@@ -49,9 +49,9 @@ def _find(module: str, directories: Sequence[Path], packages: set[str]) -> list[
     if top in sys.stdlib_module_names:
         return []
     for directory in directories:
-        if not (top in OURS and directory == ROOT) and (files := _files_of(module, directory)):
+        if not (top in HARNESS_PACKAGES and directory == ROOT) and (files := _files_of(module, directory)):
             return [(file, directory) for file in files]
-    if top in OURS or (place := place_of_package(top)) is None:
+    if top in HARNESS_PACKAGES or (place := place_of_package(top)) is None:
         return []
     if is_installed(place):
         packages.add(top)
@@ -89,10 +89,10 @@ def _files_of(module: str, directory: Path) -> list[Path]:
 
 @lru_cache(maxsize=FILES_MAX)
 def _imported_by(stamp: Stamp) -> list[tuple[int, str]]:
-    return list(_imports_in(syntax_of(stamp.file)))
+    return list(_imports_in(parse_source(stamp.file)))
 
 
-def syntax_of(file: Path) -> ast.AST:
+def parse_source(file: Path) -> ast.AST:
     """A file that is no Python counts as empty.  The run says what is wrong with it."""
     try:
         with warnings.catch_warnings(action="ignore"), file.open("rb") as stream:

@@ -21,7 +21,7 @@ from checkers.history import ProgramEntry
 from harness.backends.lookups import find_program
 from harness.plan.plan import Plan
 from harness.run.programs.builds import files_below, name_of, sha256_of, version_of
-from harness.run.programs.commands import Start, first_nodes, starts_of
+from harness.run.programs.commands import StartCommand, first_nodes, start_commands
 from harness.run.programs.images import image_names, images_on
 from harness.run.programs.imports import imports_of, place_of_package
 from harness.subjects.own_code import class_modules
@@ -40,14 +40,14 @@ LAUNCHERS = ("env", "exec", "nice", "nohup", "stdbuf", "sh", "bash")
 def programs_on(backend: str, plan: Plan, subject: Subject) -> list[ProgramEntry]:
     """Return what the nodes would execute now.  A program that cannot be found is left out: the run reports it."""
     programs: dict[tuple[str, str], ProgramEntry] = {}
-    for version in versions_in(plan, subject):
+    for version in subject_versions(plan, subject):
         with suppress(OSError):
             for program in _programs(plan, version, backend):
                 programs.setdefault((program.name, program.sha256), program)
     return list(programs.values())
 
 
-def versions_in(plan: Plan, subject: Subject) -> list[Subject]:
+def subject_versions(plan: Plan, subject: Subject) -> list[Subject]:
     """Return the subject, and its previous version if the plan upgrades from it.  Nothing for the reference mesh."""
     versions = [subject] if subject.file is not None else []
     if subject.previous and plan.cluster.start_as == "previous":
@@ -56,7 +56,7 @@ def versions_in(plan: Plan, subject: Subject) -> list[Subject]:
     return versions
 
 
-def secrets_in(subject: Subject, starts: Sequence[Start]) -> Secrets:
+def secrets_in(subject: Subject, starts: Sequence[StartCommand]) -> Secrets:
     """Return the secrets that a subject's commands may have."""
     first_words = [Path(start.words[0]).name for start in starts]
     secrets = Secrets(public=[subject.name, "cluster", *subject.types, *first_words])  # etcd's token names its cluster
@@ -72,7 +72,7 @@ def secrets_in(subject: Subject, starts: Sequence[Start]) -> Secrets:
 
 def _programs(plan: Plan, subject: Subject, backend: str) -> Iterator[ProgramEntry]:
     assert subject.file is not None
-    starts = starts_of(subject, plan.cluster.nodes)
+    starts = start_commands(subject, plan.cluster.nodes)
     images = image_names(subject, backend)
     if subject.compose_project is not None:
         yield from images_on(backend, images)
@@ -91,22 +91,22 @@ def _programs(plan: Plan, subject: Subject, backend: str) -> Iterator[ProgramEnt
         yield from _of_python([], [subject.file.parent], *class_modules(subject))
     for own in map(subject.on_node, first_nodes(subject)):
         if own.kind.has_adapter and own.kind.in_python:
-            yield from _of_python([own.adapter_file], directories_of(own.adapter_file))
+            yield from _of_python([own.adapter_file], import_directories(own.adapter_file))
 
 
-def directories_of(adapter: Path) -> list[Path]:
+def import_directories(adapter: Path) -> list[Path]:
     """Return the directories from which an adapter imports."""
     return [adapter.parent, root_of(adapter.parent)]
 
 
-def _without_secrets(start: Start, subject: Subject) -> tuple[str, ...]:
+def _without_secrets(start: StartCommand, subject: Subject) -> tuple[str, ...]:
     """A store is often published, as an artifact of CI."""
     secrets = secrets_in(subject, [start])
     secrets.find_in_table(os.environ, "the environment")
     return tuple(map(secrets.hidden, start.words))
 
 
-def _of_command(start: Start, subject: Subject) -> Iterator[ProgramEntry]:
+def _of_command(start: StartCommand, subject: Subject) -> Iterator[ProgramEntry]:
     words = list(start.words)
     if Path(words[0]).name in LAUNCHERS and words[1:2] == ["-c"]:
         with suppress(ValueError, IndexError):
@@ -134,7 +134,7 @@ def _of_command(start: Start, subject: Subject) -> Iterator[ProgramEntry]:
         yield from _of_python([], directories, f"{words[words.index('-m') + 1]}.__main__")
 
 
-def paths_in(start: Start, subject: Subject) -> list[Path]:
+def paths_in(start: StartCommand, subject: Subject) -> list[Path]:
     """Return the files that a command's arguments and variables name, and the directories that may have its code.
 
     Only a command of the node contract runs in the subject's directory.  In any other, a relative path is on a disk.
@@ -180,11 +180,11 @@ def _of_python(files: Sequence[Path], directories: Sequence[Path], *modules: str
     imports = imports_of(files, directories, modules)
     if first := next(iter(imports.files), None):
         yield ProgramEntry(first.name, sha256_of(*imports.files), file=os.path.normpath(first))
-    yield from filter(None, map(package_named, sorted(imports.packages)))
+    yield from filter(None, map(installed_package, sorted(imports.packages)))
 
 
 @cache
-def package_named(module: str) -> ProgramEntry | None:
+def installed_package(module: str) -> ProgramEntry | None:
     """Return the installed package that has this module.  It is read once, as the module is imported once."""
     from importlib import metadata
 

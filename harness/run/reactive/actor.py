@@ -20,7 +20,7 @@ from harness.run.load.clients import Clients
 from harness.run.records.recorder import Recorder
 from harness.run.tasks import Future
 
-SCENE = "scene"
+SCENE_KEY = "scene"
 """The key under which the event that tells a scene has its number."""
 
 

@@ -19,7 +19,7 @@ from checkers.history import ProgramEntry
 from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import Campaign
 from harness.run.programs.builds import sha256_of
-from harness.run.programs.images import IMAGE, is_image
+from harness.run.programs.images import IMAGE_PREFIX, is_image
 from harness.run.programs.record import programs_on
 from harness.search.distributed.project_files import Campaigns, project_files
 from harness.subjects.images.cache import configuration_id
@@ -64,7 +64,7 @@ def _of_programs(campaign: Campaign, where: RunTarget) -> Digests:
 def _is_made_of_project_files(program: ProgramEntry, where: RunTarget) -> bool:
     """Each machine builds its own images, and no two builds have the same id."""
     if is_image(program) and (project := where.subject.compose_project) is not None:
-        return "build" in project.config["services"].get(program.name.removeprefix(IMAGE).strip(), {})
+        return "build" in project.config["services"].get(program.name.removeprefix(IMAGE_PREFIX).strip(), {})
     return program.name.endswith("/") and Path(program.file).is_relative_to(where.subject.directory)
 
 

@@ -61,7 +61,7 @@ from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
 from harness.run.execution import TRIES, Result, execute, retry_reason, store_outcome, until_decided
 from harness.run.extra_runs.determinism import RARE_SAMPLE, SAMPLE
-from harness.run.faults.nemesis import AS_PLANNED
+from harness.run.faults.nemesis import PLANNED_FAULT_KEY
 from harness.run.records.counted_work import WorkMeter
 from harness.run.records.header import subject_entry
 from harness.run.records.latencies import encoded_latencies
@@ -459,7 +459,7 @@ def _kinds(outcome: Result) -> dict[str, tuple[str, ...]]:
             continue
         if "skipped" in event.evidence:
             kinds.pop(event.fault, None)
-        elif event.entry is not None and (outcome.plan.python_path or AS_PLANNED in event.evidence):
+        elif event.entry is not None and (outcome.plan.python_path or PLANNED_FAULT_KEY in event.evidence):
             kinds[event.fault] = tuple(map(kind_named, str(event.evidence["needs"]).split(",")))
     return kinds
 

@@ -21,7 +21,7 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.limits import MILLISECOND
 from harness.run.execution import execute
-from harness.run.faults.nemesis import AS_PLANNED
+from harness.run.faults.nemesis import PLANNED_FAULT_KEY
 from harness.run.reactive.crash_points.crasher import NO_HIT
 from harness.shrink.smallest import find_smallest
 from harness.subjects.subject import read_subject
@@ -62,7 +62,7 @@ def plan_of(subject, disk, seed=0, seconds=3, rate=40):
 
 def crashes_of(run):
     events = (event for event in run.history.events if isinstance(event, FaultEvent))
-    texts = [event.evidence[AS_PLANNED] for event in events if AS_PLANNED in event.evidence]
+    texts = [event.evidence[PLANNED_FAULT_KEY] for event in events if PLANNED_FAULT_KEY in event.evidence]
     return [msgspec.json.decode(text, type=PlannedFault) for text in texts]
 
 

@@ -6,7 +6,7 @@ from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
-from harness.run.faults.leader import elected
+from harness.run.faults.leader import elected_leader
 from harness.run.records.header import contradiction
 from harness.run.target import where_to
 from harness.shrink.shrink import Shrinker
@@ -62,7 +62,7 @@ def test_without_a_leader_the_fault_is_not_in_force():
     ("named", "leader"), [({0: 0, 1: 2, 2: 2}, 2), ({1: 0, 2: 0}, None), ({0: 0, 1: 1}, None), ({1: 1}, 1), ({}, None)]
 )
 def test_deposed_and_dead_leaders_do_not_count(named, leader):
-    assert elected(named) == leader
+    assert elected_leader(named) == leader
 
 
 @pytest.mark.parametrize("kind", ["leave", "join", "twins", "stranger"])

@@ -16,7 +16,7 @@ from harness.plan.bundled import CAMPAIGNS
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
-from harness.run.faults.leader import aimed
+from harness.run.faults.leader import aim_at_leader
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
 from tests.harness.namespaces.servers_here import a_server, needs_namespaces
@@ -125,7 +125,7 @@ def test_a_fault_aims_at_a_role_and_spares_others(tiers, table, hit):
 
 def test_the_leader_is_of_the_first_role(tiers):
     plan = plan_of(tiers, faults=[{"fault": "kill", "leader": True, "pick": 3}, {"fault": "partition", "leader": True}])
-    cut, kill = (aimed(fault, 2, plan.electable).fault for fault in plan.faults)
+    cut, kill = (aim_at_leader(fault, 2, plan.electable).fault for fault in plan.faults)
     assert kill.nodes == (0, 1, 2)
     assert {target for source, target in cut.links if source == 2} == {0, 1, 3, 4, 5}
 

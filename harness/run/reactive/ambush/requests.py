@@ -21,7 +21,7 @@ from harness.run.reactive.ambush.fault_clock import FaultClock
 from harness.run.reactive.real_load import EARLY_MAX, RealLoad
 from harness.run.tasks import Future, spawn
 
-CLIENT = "ambush"
+CLIENT_PREFIX = "ambush"
 """The name of each of its clients begins so."""
 FIRST_VALUE = 800_000_000
 """No planned write has such a value, and none after the heal."""
@@ -121,7 +121,7 @@ class Requests:
         clients, takers = self._clock.clients, self._clock.plan.takers
         if node not in takers:
             node = takers[node % len(takers)]
-        names = (f"{CLIENT}-n{node}-{number}" for number in count())
+        names = (f"{CLIENT_PREFIX}-n{node}-{number}" for number in count())
         name = next(name for name in names if not clients.named(name).busy)
         client = clients.named(name)
         answered = client.answered = Future[Complete]()

@@ -10,7 +10,7 @@ from faults.kinds.scene_script import ELECTIONS, RETURNS, ROW_OF, End, Scene
 from faults.moments import moment_of
 from faults.words import node_words
 from harness.backends.steps import Step
-from harness.run.reactive.actor import SCENE, Strike
+from harness.run.reactive.actor import SCENE_KEY, Strike
 from harness.run.reactive.real_load import EARLY_MAX
 from harness.run.reactive.scenes import scene_faults
 from harness.run.reactive.scenes.fault_clock import FaultClock
@@ -242,7 +242,7 @@ class Play:
             self._story.append("then the busiest other node is cut off")
         if scene.restarts_again:
             self._story.append("at last a restart")
-        self._clock.note(f"scene {self._number + 1}: {'; '.join(self._story)}", {SCENE: self._number})
+        self._clock.note(f"scene {self._number + 1}: {'; '.join(self._story)}", {SCENE_KEY: self._number})
 
     def _links_of(self, nodes: list[int], word: str) -> list[scene_faults.Edge]:
         return scene_faults.links_of(nodes, self._targets.nodes, self._clock.exposed(word))

@@ -22,7 +22,7 @@ from harness.run.reactive.scenes.fault_clock import FaultClock
 from harness.run.tasks import Future
 from harness.subjects.adapter import SPARE
 
-CLIENTS = ("scene", f"{SPARE}-scene")
+CLIENT_PREFIXES = ("scene", f"{SPARE}-scene")
 """The beginnings of the clients' names.  Each node has one client, and spare ones for the times when that is busy.
 
 A spare client closes its connection when it is idle.  So a request is seldom wasted on one that a restart has broken.
@@ -138,7 +138,7 @@ class Requests:
 
 
 def _clients_of(node: int) -> Iterator[str]:
-    first, spare = CLIENTS
+    first, spare = CLIENT_PREFIXES
     yield f"{first}-n{node}"
     yield from (f"{spare}-n{node}-{number}" for number in range(1, WAITING_MAX))
 
