@@ -43,7 +43,7 @@ from checkers.words import counted, nodes
 
 NAME = "convergence"
 _EMPTY_STATUS = re.compile(r"; node \d+: (?=;|$)")
-"""Histories of 5ee419d have this for a node without a status."""
+"""Matches what version 0.1.0 wrote into a history for a node without a status."""
 
 
 class _Digest(NamedTuple):

@@ -85,7 +85,7 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     subject: str
     subject_file: str | None = None
-    """Tells two subjects of one name apart.  It is None in lines of 5ee419d."""
+    """Tells two subjects of one name apart.  It is None in lines that version 0.1.0 wrote."""
     next_seed: int
     failures: list[str]
     seen_in: dict[str, tuple[str, str]] = {}

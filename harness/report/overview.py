@@ -218,7 +218,10 @@ class Collector:
         return [*promises(samples, self._nights[-1].commit_cost), crdt_promise(self._nights)]
 
     def _subject_of(self, run: Counted) -> SubjectEntry:
-        """A line of 5ee419d names no subject.  Its night may tell the subject, or the stored run with its failure."""
+        """Return the subject of a counted run.
+
+        Version 0.1.0 did not record it.  The nightly run may name it then, or the stored run that has the same failure.
+        """
         if run.subject is not None:
             return run.subject
         if self._night is not None:

@@ -62,7 +62,7 @@ class StoredRun(NamedTuple):
     def subject(self) -> SubjectEntry:
         if self.evidence is None:
             return NOT_RECORDED
-        # A header of 678abb5 names no subject, but its simulator ran only the reference mesh.
+        # The first release of 0.1.0 wrote no subject into the header, but its simulator ran only the reference mesh.
         return self.evidence.header.subject or (SubjectEntry(REFERENCE.name) if self.backend == "sim" else NOT_RECORDED)
 
     @property
@@ -215,7 +215,7 @@ def read_run(path: Path) -> StoredRun:
 
 
 def _counts_events_from_zero(header: Header) -> bool:
-    """Whether 678abb5 stored the run.  Its verdicts cite events by index, not by line."""
+    """Return whether the first release of 0.1.0 stored the run.  Its verdicts cite events by index, not by line."""
     return header.subject is None and "machine" not in header.versions
 
 

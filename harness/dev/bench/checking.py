@@ -41,7 +41,10 @@ OBJECTS = 1_000
 NODES = 4
 GIVE_UP_S = 3600.0
 AIM = "aim 27 s and 1,790 MB"
-"""A third of the time and half of the memory of release 5ee419d, on the machine of docs/performance.md."""
+"""A third of the time and half of the memory that version 0.1.0 needed on the machine of docs/performance.md.
+
+That is the later release of 0.1.0, which has its modules in folders.
+"""
 
 
 def bench() -> Iterator[str]:
