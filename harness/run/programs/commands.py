@@ -17,7 +17,7 @@ from harness.subjects.adapter.cluster import cluster_of
 from harness.subjects.adapter.recipe import Recipe
 from harness.subjects.subject import Subject
 
-RUN_DIRECTORY = "RUN_DIRECTORY"
+RUN_DIRECTORY = "RUN"
 """Stands in a command for the directory of the run, which has the nodes' disks."""
 
 
