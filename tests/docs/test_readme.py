@@ -7,6 +7,7 @@ their recipe, and `.ci/run all` runs them whole.
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -26,7 +27,7 @@ LONG = dict.fromkeys(("make campaign", "make test", "make test-all"), "ARGS=--he
 LONG |= dict.fromkeys(
     ("make images", "make acceptance", "make containers", "make simulated", "make nightly"), "--dry-run"
 )
-FINDS = {"hasty.toml": "lost-write"}
+FINDS = {"outage.toml": "lost-write"}
 """What the commands find that end with an error."""
 CHANGING = re.compile(r"\d{8}T\d{6}\.\d{6}Z")
 """The time in a run's directory."""
@@ -42,15 +43,26 @@ def checkout(tmp_path_factory):
     return directory
 
 
+def write_example(directory):
+    """Write the files that the README shows, and the server without its fsync."""
+    for text, name in re.findall(r"^```\w+\n(# (\S+)\n.*?)^```", TEXT, re.S | re.M):
+        (directory / name).write_text(text)
+    server = (ROOT / "harness/templates/my_server.py").read_text()
+    (directory / "my_server.py").write_text(server.replace("os.fsync(self.journal.fileno())", "pass"))
+    return directory
+
+
 def test_the_readme_begins_with_the_two_commands():
     assert list(COMMANDS)[:2] == ["make campaign", "make test"]
 
 
 @pytest.mark.parametrize(("command", "shown"), COMMANDS.items(), ids=[" ".join(one.split())[:60] for one in COMMANDS])
-def test_a_command_prints_what_the_readme_shows(command, shown, checkout):
+def test_a_command_prints_what_the_readme_shows(command, shown, checkout, tmp_path):
     whole = f"{command} {LONG.get(command, '')}"
     shell = {name: value for name, value in os.environ.items() if "MAKE" not in name and name != "ARGS"}
-    done = subprocess.run(["bash", "-c", whole], cwd=checkout, env=shell, capture_output=True, text=True, timeout=300)
+    shell["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{shell['PATH']}"
+    folder = write_example(tmp_path) if command.startswith("knhk ") else checkout
+    done = subprocess.run(["bash", "-c", whole], cwd=folder, env=shell, capture_output=True, text=True, timeout=300)
     printed = CHANGING.sub("...", done.stdout + done.stderr)
     found = [says for part, says in FINDS.items() if part in command]
     assert done.returncode == len(found) and all(says in printed for says in found), printed

@@ -133,6 +133,8 @@ def test_a_failure_that_is_not_shrunk_fits_a_screen_with_its_faults(knhk, monkey
 def test_a_sweep_ends_with_a_command_that_shows_the_write_before_the_kill(knhk):
     text = knhk("sweep", "power-cuts", "--seeds", "0-1", "--store", "a store", *HASTY, code=1)
     assert text.count("verdict: ") == 1 and "also seed 1: invalid, durability/lost-write" in text
+    documented = re.search(r"\nsmallest schedule.*?\n(.*?)repeat it", (EXAMPLE / "README.md").read_text(), re.S)[1]
+    assert all(line.strip() in text for line in documented.splitlines())
     command, run = split(text.splitlines()[-1].removeprefix("  repeat it: knhk "))
     assert json.loads(knhk(command, run, "--json", code=1))["smallest"]["steps"] == 2
     shown = knhk("show", run)
@@ -149,11 +151,6 @@ def test_campaigns_names_what_its_time_left_out(knhk, monkeypatch):
     printed = knhk("campaigns", *(f"c{number}.toml" for number in range(20)), "--for", "0.001s", "--verbose", code=2)
     assert "c1: it had no run to its end" in printed
     assert re.search("campaigns that did not fit into the time: .*c18, c19", printed)
-
-
-def test_the_example_shows_the_schedule_of_the_readme():
-    sample = re.search(r"```\n(smallest schedule.*?)```", (EXAMPLE / "README.md").read_text(), re.S)[1]
-    assert sample in (ROOT / "README.md").read_text(encoding="utf-8")
 
 
 def test_no_two_steps_show_one_time():
