@@ -24,7 +24,7 @@ from harness.backends.local import disks
 from harness.backends.namespaces import client_toxics, lost_replies, proxies, server_clocks
 from harness.backends.registry import BACKENDS
 from harness.backends.support import possible
-from harness.fit.runnable.abilities import probe
+from harness.fit.runnable.abilities import probe_plan
 from harness.plan.campaign import Transport, Wiring
 from harness.subjects import hooks
 from harness.subjects.subject import REFERENCE, Subject, read_subject
@@ -148,7 +148,7 @@ def _possible(column: Column, conditions: Collection[str], folder: Path) -> set[
     subject = _subject(column.kind, conditions, folder)
     transports: list[Transport] = ["tcp", "quic"] if QUIC in conditions else ["tcp"]
     wirings: list[Wiring] = ["relayed", "direct"] if DIRECT in conditions else ["relayed"]
-    plans = [probe(transport, wiring) for transport in transports for wiring in wirings]
+    plans = [probe_plan(transport, wiring) for transport in transports for wiring in wirings]
     node_class = type("Node", (), {"sign": staticmethod(dict)} if HOOKS in conditions else {})
     hooks.why_no_lies.cache_clear()
     with _machine_with(conditions), patch.object(hooks, "class_of", lambda subject: node_class):

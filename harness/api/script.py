@@ -23,7 +23,7 @@ from faults.planned import At, PlannedFault
 from harness.api.campaigns import require_possible
 from harness.fit.checks.claims import with_claims, with_invariants, with_membership
 from harness.fit.checks.decisions import with_decisions
-from harness.fit.checks.promises import with_protocol_checks, within_promises
+from harness.fit.checks.foreign_protocol import with_protocol_checks, within_promises
 from harness.fit.fit import RunTarget, with_last_writes
 from harness.plan.campaign import Campaign, Load, WorkloadSpec, workload_table
 from harness.plan.check import check_nodes, check_object

@@ -17,7 +17,7 @@ from harness.cli.commands import report
 from harness.cli.one_run import pack_lines
 from harness.explain.campaign_words import campaign_lines
 from harness.fit.fit import RunTarget
-from harness.fit.runnable.improvements import Improvement, improvements
+from harness.fit.runnable.improvements import Improvement, find_improvements
 from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.outcome.conclusion import conclude
 from harness.outcome.junit import write_junit
@@ -268,7 +268,7 @@ def _improvements(paths: Sequence[Path], where: RunTarget, totals: SweepTotals) 
     if subject.file is not None:
         advice += advice_on_workers(subject.roles, subject.file.name)
     skipped = [path for path in paths if path.stem in totals.coverage.skipped]
-    return [*(Improvement(line, []) for line in advice), *improvements(skipped, where)]
+    return [*(Improvement(line, []) for line in advice), *find_improvements(skipped, where)]
 
 
 def campaigns(
@@ -375,7 +375,7 @@ def list_campaigns(*, where: RunTarget, verbose: bool = False) -> int:
         shown += ["no campaign can run here:", *(f"  {line}" for line in fold_by_reason(reasons))]
     elif others:
         shown += ["", f"{counted(len(others), 'other campaign')} cannot run here; --verbose says why"]
-        shown += advice_lines(improvements([path for path in paths if path.stem in reasons], where))
+        shown += advice_lines(find_improvements([path for path in paths if path.stem in reasons], where))
     say(*shown)
     return EXIT_VALID if found else EXIT_UNKNOWN
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from checkers.words import counted
 from faults.kinds.cut import CutSpec
-from harness.fit.checks.guarantee import guarantee, has_users_sentence
+from harness.fit.checks.guarantee import describe_guarantee, has_users_sentence
 from harness.fit.fit import RunTarget, fault_kinds, plan_for
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Campaign, Network, OpenCampaign
@@ -46,7 +46,7 @@ def campaign_lines(campaigns: Sequence[Campaign], where: RunTarget) -> list[str]
         return []
     lines = [HOW_TO_RUN]
     if not subject.kind.contract:
-        lines.insert(0, f"{guarantee(subject, subject.types)} These campaigns test that.")
+        lines.insert(0, f"{describe_guarantee(subject, subject.types)} These campaigns test that.")
     files = bundled() | large()
     by_heading: dict[str, list[str]] = {heading: [] for heading in (OWN, *TOPICS.values())}
     for campaign in campaigns:

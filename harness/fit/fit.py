@@ -30,7 +30,7 @@ from faults.planned import PlannedFault
 from faults.roles import Role
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.backends.support import kind_named
-from harness.fit.availability.single_node import is_trial, judged_by_data
+from harness.fit.availability.single_node import is_single_node_trial, judged_by_data
 from harness.fit.checks.acceptance import for_own_protocol
 from harness.fit.checks.budgets import (
     asks_for_budgets,
@@ -47,25 +47,24 @@ from harness.fit.checks.claims import (
     with_drawn_faults,
     with_durable_keys,
     with_invariants,
-    with_least_answers,
     with_membership,
+    with_min_answers,
     with_server_checks,
     with_spared_disks,
     with_stale_reads,
     with_stops_under_skew,
     with_tick_budgets,
 )
-from harness.fit.checks.deadline import with_subjects_deadline, with_time_for_backlog
+from harness.fit.checks.deadline import with_subjects_deadline, with_time_for_backlog, with_time_for_caches
 from harness.fit.checks.decisions import with_decisions
-from harness.fit.checks.dns_caches import with_time_for_caches
-from harness.fit.checks.long_wait import with_long_wait
-from harness.fit.checks.promises import (
+from harness.fit.checks.foreign_protocol import (
     with_log_groups,
     with_protocol_checks,
     with_quiet_end,
     within_promises,
     without_slow_disks,
 )
+from harness.fit.checks.long_wait import with_long_wait
 from harness.fit.checks.quorum import with_gossip_to_all, with_quorum, with_sides_of, with_time_for_sides
 from harness.fit.checks.unclaimed import is_unclaimed, without_unclaimed
 from harness.fit.cluster.byzantine_quorums import onto_rounded, rounded_layout, why_no_quorum_stays, why_too_few_nodes
@@ -76,9 +75,8 @@ from harness.fit.cluster.slow_motion import in_slow_motion, slow_motion_factor
 from harness.fit.cluster.warm_up import with_warm_up
 from harness.fit.draws import drawn_campaign, is_costly, why_impossible
 from harness.fit.draws.draw import Draw
-from harness.fit.draws.settings import with_drawn_settings
+from harness.fit.draws.settings import with_drawn_settings, with_waits
 from harness.fit.draws.size import has_odd_size
-from harness.fit.draws.waits import with_waits
 from harness.fit.faults.ambush import with_fitted_ambush
 from harness.fit.faults.claimed_faults import draws_a_claim, with_claimed_faults
 from harness.fit.faults.crash_points import with_fitted_crash_points
@@ -92,8 +90,8 @@ from harness.fit.load.chain import with_drawn_chain
 from harness.fit.load.commands import with_command_load
 from harness.fit.load.opening import for_each_type, in_bursts, is_dense
 from harness.fit.replay.changed_keys import with_noted_keys
-from harness.fit.runnable.abilities import probe, skipped_faults, without_skipped
-from harness.fit.runnable.kept_checks import why_checks_are_missing
+from harness.fit.runnable.abilities import probe_plan, skipped_faults, without_skipped
+from harness.fit.runnable.suitability import why_checks_are_missing
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
 from harness.plan.compiler import compile_campaign, with_link_limit
@@ -295,8 +293,8 @@ def _for_claims(plan: Plan, campaign: Campaign, where: RunTarget) -> Plan:
     if subject.kind.has_adapter:
         plan = with_server_checks(plan)
     if subject.kind.unmodified:
-        plan = with_least_answers(plan)
-    if is_trial(campaign, subject):
+        plan = with_min_answers(plan)
+    if is_single_node_trial(campaign, subject):
         plan = judged_by_data(plan, subject)
     if has_virtual_time(where.backend) and not subject.kind.in_python:
         has_races = any(spec.lockstep for spec in campaign.workloads)
@@ -385,11 +383,11 @@ def _fitted(campaign: Campaign, seed: int, where: RunTarget, source: str, outlin
     drawn = campaign.drawn(seed, source)[0] if isinstance(campaign, OpenCampaign) else campaign
     transports = transports_for(replace(drawn, fit=campaign.fit), where)
     transport = where.transport or transports[0]
-    support = BACKENDS[where.backend].support(probe(transport), where.subject)
+    support = BACKENDS[where.backend].support(probe_plan(transport), where.subject)
     capabilities = [name for name, reason_against in support.items() if not reason_against]
     if campaign.is_bundled:
         capabilities = [name for name in capabilities if not is_unclaimed(name, where.subject)]
-    with_relay = BACKENDS[where.backend].support(probe(transport, "relayed"), where.subject)
+    with_relay = BACKENDS[where.backend].support(probe_plan(transport, "relayed"), where.subject)
     drawn = for_own_protocol(drawn, where.subject, with_relay) or drawn
     fitting = Fitting(drawn, seed, where.subject, capabilities)
     fitted, notes = fitting.campaign, fitting.notes

@@ -37,9 +37,9 @@ from faults.streams import stream
 from faults.swarm import DEFAULT_KINDS, ROW_OF
 from faults.swarm_resets import DRAWS
 from faults.upkeep import Upkeep
-from harness.fit.checks.guarantee import guarantee, has_users_sentence
+from harness.fit.checks.guarantee import describe_guarantee, has_users_sentence
 from harness.fit.cluster.byzantine_quorums import size_for
-from harness.fit.cluster.pace import factor_for, for_remote_calls, stretched
+from harness.fit.cluster.pace import for_remote_calls, stretched, time_factor
 from harness.fit.faults.failover import possible_failover
 from harness.fit.faults.good_network import GOOD, as_faults, must_end_at_heal
 from harness.fit.load.types import as_type, with_bearable_load
@@ -288,7 +288,7 @@ class Fitting:
     def _fit_pace(self) -> None:
         subject = self._subject
         round_s = subject.round_s or subject.kind.round_s
-        if (factor := factor_for(self.campaign, round_s)) != 1:
+        if (factor := time_factor(self.campaign, round_s)) != 1:
             self.campaign = stretched(self.campaign, factor)
             self.notes.append(f"{factor:.2g} times the times, for rounds of {round_s:g} s (round_s)")
 
@@ -342,7 +342,7 @@ class Fitting:
         campaign = self.campaign
         if campaign.expect.validity != "valid" or has_users_sentence(campaign):
             return
-        shows = guarantee(self._subject, (spec.type for spec in campaign.workloads))
+        shows = describe_guarantee(self._subject, (spec.type for spec in campaign.workloads))
         self.campaign = replace(campaign, shows=shows, fit=replace(campaign.fit, shows=shows))
 
     def _fit_network(self) -> None:

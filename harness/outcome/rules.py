@@ -101,7 +101,7 @@ class Rule(NamedTuple):
 
 
 def _one_node_does_not_serve(attempt: Attempt) -> str | None:
-    if not single_node.is_trial(attempt.campaign, attempt.subject):
+    if not single_node.is_single_node_trial(attempt.campaign, attempt.subject):
         return None
     return single_node.why_not_serving(attempt.result.evidence)
 
@@ -111,14 +111,14 @@ def _size_refused(attempt: Attempt) -> str | None:
     if not size.may_be_refused(plan, attempt.campaign, attempt.subject):
         return None
     error = size.refusal_in(attempt.result.evidence)
-    return None if error is None else size.refusal_words(plan, error)
+    return None if error is None else size.refusal_message(plan, error)
 
 
 def _idle_with_any_seed(attempt: Attempt) -> str | None:
     stop = attempt.may_stop
     if stop is None or stop.by_chance or not _is_idle(attempt, stop.extent):
         return None
-    return stop.words
+    return stop.message
 
 
 def _idle_by_chance(attempt: Attempt) -> str | None:
@@ -126,7 +126,7 @@ def _idle_by_chance(attempt: Attempt) -> str | None:
     if stop is None or not stop.by_chance or not _is_idle(attempt, stop.extent):
         return None
     failed = [op for op in attempt.result.evidence.operations if op.invoke.by_client and not op.ok]
-    return f"{stop.words}; clients got {frequent_errors(failed)}" if failed else stop.words
+    return f"{stop.message}; clients got {frequent_errors(failed)}" if failed else stop.message
 
 
 def _is_idle(attempt: Attempt, extent: Extent) -> bool:

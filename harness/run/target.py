@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from checkers.history import Header, HistoryError, SubjectEntry, read_header
 from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.fit.checks.deadline import asked_deadline_ns, planned_deadline_ns, with_deadline
+from harness.fit.checks.deadline import planned_deadline_ns, subject_deadline_ns, with_deadline
 from harness.fit.fit import RunTarget
 from harness.fit.replay.changed_keys import with_changed_keys
 from harness.fit.replay.changed_roles import with_changed_roles
@@ -79,7 +79,7 @@ def with_raised_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None
     If the subject's `deadline_s` was raised after the plan was made, the plan gets it.  Otherwise the stored plan
     itself is returned.  There is then a line only if the plan is too old to tell whether a longer `deadline_s` is new.
     """
-    asked_ns, planned_ns = asked_deadline_ns(where.subject), planned_deadline_ns(plan)
+    asked_ns, planned_ns = subject_deadline_ns(where.subject), planned_deadline_ns(plan)
     if asked_ns <= max(planned_ns, plan.subject_deadline_ns or 0):
         return plan, None
     asked = f"`deadline_s` of {where.subject.name} is {asked_ns / SECOND:g} s"

@@ -5,7 +5,7 @@ import pytest
 from faults.kinds import kind_of
 from faults.roles import Role
 from faults.swarm import Swarm
-from harness.fit.checks.claims import _table_of
+from harness.fit.checks.claims import _table_index
 from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -64,4 +64,4 @@ def test_a_wrong_action_is_refused_with_its_place(tmp_path, keys, problem):
 
 @pytest.mark.parametrize("fault_id", ["cut-3", "slow-disk-3", "slow-disk-3.12"])
 def test_the_id_of_a_fault_names_its_table(fault_id):
-    assert _table_of(fault_id) == "3"
+    assert _table_index(fault_id) == "3"

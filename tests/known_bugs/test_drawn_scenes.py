@@ -12,7 +12,7 @@ import pytest
 from faults.kinds.scene_script import Means, draw_scenes
 from faults.streams import stream
 from harness.explain.render import failing_anomalies
-from harness.fit.faults.scenes import USED
+from harness.fit.faults.scenes import SCENE_CAPABILITIES
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from harness.support.places import ROOT
@@ -45,7 +45,7 @@ def pauses_the_leader_within_a_read(scene):
 def test_scenes_that_a_sweep_draws_show_the_stale_read():
     subject = read_subject(ROOT / BUG.subject)
     plan = drawn_plan(subject, 0)
-    means = Means(frozenset(USED), subject.operator_actions)
+    means = Means(frozenset(SCENE_CAPABILITIES), subject.operator_actions)
 
     def script_for(seed):
         return draw_scenes(stream(seed, "scenes", "scenes-0"), len(script_of(plan)), means)

@@ -7,13 +7,19 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-from harness.fit.availability.role_outages import mostly_lacks_a_role
-from harness.fit.availability.single_node import is_trial
+from faults.kinds.cut import Cut
+from faults.kinds.disconnect import Disconnect
+from faults.kinds.kill import Kill
+from faults.kinds.kind import BaseFault
+from faults.kinds.pause import Pause
+from faults.planned import At
+from faults.roles import loaded
+from harness.fit.availability.single_node import is_single_node_trial
 from harness.fit.checks.claims import splits_every_majority
 from harness.fit.draws import length, pressure
 from harness.fit.faults.good_network import is_very_poor_until_heal
 from harness.plan.campaign import Campaign
-from harness.plan.plan import Plan
+from harness.plan.plan import Plan, PlannedOperation
 from harness.subjects.claims import START_RUN
 from harness.subjects.subject import Subject
 
@@ -22,7 +28,7 @@ Extent = Literal["clients wait", "requests fail", "no return"]
 
 
 class ServiceStop(NamedTuple):
-    words: str
+    message: str
     extent: Extent
     by_chance: bool = False
     """Whether a correct system still serves in most runs."""
@@ -49,7 +55,7 @@ def why_service_may_stop(plan: Plan, subject: Subject, *, campaign: Campaign) ->
     if not campaign.is_bundled:
         return NO_QUORUM if campaign.is_swarm else None
     promises_answers = subject.kind.contract
-    if is_trial(campaign, subject):
+    if is_single_node_trial(campaign, subject):
         return ALONE
     if is_very_poor_until_heal(plan) and not promises_answers and not campaign.fit.opening:
         return POOR_NETWORK
@@ -74,3 +80,47 @@ def _may_leave_no_quorum(plan: Plan, subject: Subject) -> bool:
     if subject.has_byzantine_quorums:
         return bool(plan.faults)
     return subject.needs_majority and splits_every_majority(plan)
+
+
+class RoleOutage(NamedTuple):
+    nodes: frozenset[int]
+    """The nodes that take load, and reach no node of some role."""
+    start_ns: int
+    end_ns: int
+
+    def covers(self, operation: PlannedOperation) -> bool:
+        return operation.node in self.nodes and self.start_ns <= operation.at_ns < self.end_ns
+
+
+def mostly_lacks_a_role(plan: Plan) -> bool:
+    """Whether more than half of the plan's operations go to a node that then reaches no node of some role."""
+    outages = _outages(plan)
+    cut_off = sum(any(outage.covers(operation) for outage in outages) for operation in plan.operations)
+    return 2 * cut_off > len(plan.operations)
+
+
+def _outages(plan: Plan) -> list[RoleOutage]:
+    outages = []
+    for planned in plan.faults:
+        if not isinstance(planned.start, At) or planned.leader is True:
+            continue
+        if nodes := _without_a_role(plan, planned.fault):
+            start_ns = planned.start.at_ns
+            end_ns = plan.load_ns if planned.duration_ns is None else start_ns + planned.duration_ns
+            outages.append(RoleOutage(nodes, start_ns, end_ns))
+    return outages
+
+
+def _without_a_role(plan: Plan, fault: BaseFault) -> frozenset[int]:
+    everyone = tuple(range(plan.cluster.nodes))
+    roles = [role.nodes for role in plan.roles] or [everyone]
+    cut = set(fault.links) if isinstance(fault, Cut) else set()
+    away = set(fault.nodes) if isinstance(fault, Kill | Pause | Disconnect) else set()
+
+    def reaches(node: int, peer: int) -> bool:
+        return peer not in away and cut.isdisjoint({(node, peer), (peer, node)})
+
+    def reaches_each_role(node: int) -> bool:
+        return all(any(reaches(node, peer) for peer in role) for role in roles)
+
+    return frozenset(node for node in loaded(plan.roles, everyone) if not reaches_each_role(node))

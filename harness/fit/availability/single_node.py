@@ -19,7 +19,7 @@ from harness.subjects.subject import Subject
 DOES_NOT_SERVE = "a cluster of one node does not serve"
 
 
-def is_trial(campaign: Campaign, subject: Subject) -> bool:
+def is_single_node_trial(campaign: Campaign, subject: Subject) -> bool:
     return campaign.is_bundled and campaign.fit.only == "single-node" and not subject.layout
 
 

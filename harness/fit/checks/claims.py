@@ -124,7 +124,9 @@ def with_drawn_faults(plan: Plan, campaign: Campaign, subject: Subject) -> Plan:
     drawn = [
         fault.id
         for fault in plan.faults
-        if fault.required and (_table_of(fault.id) in may_miss or (_awaits_write(fault) and not subject.kind.contract))
+        if fault.required
+        and (_table_index(fault.id) in may_miss or (_awaits_write(fault) and not subject.kind.contract))
+        and (_table_index(fault.id) in may_miss or (_awaits_write(fault) and not subject.kind.contract))
     ]
     return _with_defaults(plan, "exposure", drawn=drawn) if drawn else plan
 
@@ -133,7 +135,7 @@ def _awaits_write(fault: PlannedFault) -> bool:
     return isinstance(fault.start, Trigger) and fault.start.after == "persist"
 
 
-def _table_of(fault_id: str) -> str:
+def _table_index(fault_id: str) -> str:
     """Return the index of the campaign's table that a fault comes from.  An id is such as "slow-disk-3.1"."""
     return fault_id.rpartition("-")[2].partition(".")[0]
 
@@ -276,7 +278,7 @@ def with_server_checks(plan: Plan) -> Plan:
     return _with_defaults(plan, "exposure", clients_dial=True)
 
 
-def with_least_answers(plan: Plan) -> Plan:
+def with_min_answers(plan: Plan) -> Plan:
     """Demand enough answers for a verdict, and do not flood a costly program with reads while its nodes differ."""
     if plan.recovery:
         plan = replace(plan, recovery=replace(plan.recovery, slower_polls=True))

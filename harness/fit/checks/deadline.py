@@ -9,8 +9,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from faults.kinds.dns import Dns
+from faults.kinds.kind import BaseFault
+from faults.kinds.new_address import NewAddress
 from harness.plan.bounds import Allowance, deadline_on
-from harness.plan.limits import SECOND
+from harness.plan.limits import DEADLINE_S, SECOND
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
@@ -35,7 +38,7 @@ def with_subjects_deadline(plan: Plan, subject: Subject) -> Plan:
     """Return the new plan with the subject's deadline noted, and in force if the campaign has set none."""
     if subject.file is None:
         return plan
-    asked_ns = asked_deadline_ns(subject)
+    asked_ns = subject_deadline_ns(subject)
     if not plan.cluster.deadline_ns and asked_ns > planned_deadline_ns(plan):
         return with_deadline(plan, asked_ns)
     return replace(plan, subject_deadline_ns=asked_ns)
@@ -51,9 +54,29 @@ def with_deadline(plan: Plan, asked_ns: int) -> Plan:
     return replace(plan, cluster=cluster, deadline=deadline, quiet=quiet, subject_deadline_ns=asked_ns)
 
 
-def asked_deadline_ns(subject: Subject) -> int:
+def subject_deadline_ns(subject: Subject) -> int:
     return int(subject.deadline_s * SECOND)
 
 
 def planned_deadline_ns(plan: Plan) -> int:
     return deadline_on(plan, Allowance()).total_ns
+
+
+DEADLINE_NS_MAX = int(DEADLINE_S.le or 0) * SECOND
+ADDRESS_CACHED_S, FAILURE_CACHED_S = 30, 10
+"""The defaults of the JVM, which ignores the time to live of a record."""
+
+
+def with_time_for_caches(plan: Plan) -> Plan:
+    more_s = max((_cached_s(planned.fault) for planned in plan.faults), default=0)
+    if not more_s:
+        return plan
+    longer = with_deadline(plan, min(planned_deadline_ns(plan) + more_s * SECOND, DEADLINE_NS_MAX))
+    note = f"{more_s} s more to recover, because programs may cache an answer of DNS for so long"
+    return replace(longer, subject_deadline_ns=plan.subject_deadline_ns, fitted=(*plan.fitted, note))
+
+
+def _cached_s(fault: BaseFault) -> int:
+    if isinstance(fault, NewAddress):
+        return ADDRESS_CACHED_S
+    return FAILURE_CACHED_S if isinstance(fault, Dns) else 0

@@ -14,7 +14,7 @@ from harness.subjects.claims import demand_on
 from harness.subjects.subject import Subject
 
 
-def guarantee(subject: Subject, types: Iterable[str]) -> str:
+def describe_guarantee(subject: Subject, types: Iterable[str]) -> str:
     """Return a sentence about the subject's objects of these types."""
     demands = dict.fromkeys(demand_on(type, subject) for type in types)
     return f"In {subject.name}, {' and '.join(demands) or 'the nodes agree on their members'}."

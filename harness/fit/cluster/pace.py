@@ -32,7 +32,7 @@ CLIENTS_MAX = 50
 FAULT_TIMES = ("start_s", "duration_s", "every_s", "jitter_s", "round_s", "scene_s")
 
 
-def factor_for(campaign: Campaign, round_s: float) -> float:
+def time_factor(campaign: Campaign, round_s: float) -> float:
     """Return how much longer the campaign's times must be.  Only a swarm also gets shorter ones."""
     factor = round_s / campaign.fit.round_s
     if campaign.is_swarm:
@@ -49,7 +49,7 @@ def expected_load_s(campaign: Campaign) -> float:
 
 def slower_round_s(campaign: Campaign, round_s: float) -> float:
     """Return the subject's round with which the campaign would take twice as long as it does with `round_s`."""
-    return min(2 * campaign.fit.round_s * factor_for(campaign, round_s), limits.ROUND_S.le or round_s)
+    return min(2 * campaign.fit.round_s * time_factor(campaign, round_s), limits.ROUND_S.le or round_s)
 
 
 def for_restarts(campaign: Campaign, round_s: float, restart_s: float) -> Campaign | None:

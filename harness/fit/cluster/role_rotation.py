@@ -18,7 +18,7 @@ from faults.roles import Role
 from harness.plan.campaign import Campaign
 
 
-def takes_roles_in_turn(campaign: Campaign) -> bool:
+def rotates_roles(campaign: Campaign) -> bool:
     return campaign.fit.only == "roles"
 
 

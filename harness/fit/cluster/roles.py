@@ -20,7 +20,7 @@ from faults.kinds.kind import FaultError, LinksSpec, NodesSpec
 from faults.roles import POWER_LOSS, Role, exposed, loaded, size_of, word_for
 from faults.schedule import compile_faults
 from faults.streams import stream
-from harness.fit.cluster.role_rotation import takes_roles_in_turn, turns_of, with_role_away
+from harness.fit.cluster.role_rotation import rotates_roles, turns_of, with_role_away
 from harness.plan.campaign import Campaign, WorkloadSpec
 from harness.plan.compiler import judges_latency
 from harness.plan.limits import SECOND
@@ -54,7 +54,7 @@ def onto_roles(campaign: Campaign, roles: Sequence[Role], seed: int) -> tuple[Ca
     names_nodes = campaign.cluster.regions or campaign.cluster.seeds or campaign.core
     if (names_nodes and written != size) or campaign.expect.anomalies:
         raise Unfit(f"it needs {written} equal nodes")
-    if takes_roles_in_turn(campaign) and turns_of(roles):
+    if rotates_roles(campaign) and turns_of(roles):
         moved = _MovedFaults(list(with_role_away(campaign, roles, seed).faults), lost=[], notes=[])
     else:
         moved = _moved_faults(campaign, roles, seed)

@@ -8,7 +8,7 @@ from faults.capability import Capability
 from faults.kinds.reset import MOMENTS, RESET, ResetSpec
 from faults.roles import size_of, targets_of
 from faults.swarm import ROW_OF, Kind
-from harness.fit.cluster.pace import factor_for
+from harness.fit.cluster.pace import time_factor
 from harness.fit.draws.draw import Draw
 from harness.fit.draws.load import with_load
 from harness.plan.campaign import Campaign
@@ -35,7 +35,7 @@ def long(swarm: Campaign, draw: Draw) -> Campaign:
 def _long_calm(swarm: Campaign, draw: Draw) -> Campaign:
     """The faults come last, when timers have run out and tables are full."""
     subject = draw.subject
-    calm_s = _drawn_amount(CALM_S, draw) / factor_for(swarm, subject.round_s or subject.kind.round_s)
+    calm_s = _drawn_amount(CALM_S, draw) / time_factor(swarm, subject.round_s or subject.kind.round_s)
     return with_load(_after_calm(swarm, calm_s), draw, rate=CALM_REQUESTS / calm_s)
 
 

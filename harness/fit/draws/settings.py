@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from faults.kinds.restore import Restore
 from harness.fit.draws import pressure
 from harness.fit.draws.draw import Draw
 from harness.plan.campaign import Campaign, CheckSpec
 from harness.plan.limits import SECOND
-from harness.plan.plan import Plan, byzantine_seats
+from harness.plan.plan import Plan, byzantine_seats, nodes_under
 from harness.plan.settings import MESH_CHOICES, Setting
 from harness.plan.with_setting import with_setting
 
@@ -91,3 +92,14 @@ def with_all_reports(swarm: Campaign, draw: Draw) -> Campaign:
     checks = (CheckSpec(name=name, options={"required": False}) for name in ("selection", "resources"))
     cluster = replace(swarm.cluster, observe=("selections", "resources"))
     return replace(swarm, cluster=cluster, checks=(*swarm.checks, *checks))
+
+
+SWARM_SHARE = 0.4
+
+
+def with_waits(plan: Plan, campaign: Campaign, draw: Draw) -> Plan:
+    """A restored peer loses what it has shown, the hardest case for a wait.  So such a plan always has waits."""
+    if not (draw.is_simulated_mesh and campaign.is_bundled):
+        return plan
+    is_drawn = campaign.is_swarm and draw.random("waits").random() < SWARM_SHARE
+    return replace(plan, waits=is_drawn or bool(nodes_under(Restore, plan.faults)))

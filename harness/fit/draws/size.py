@@ -85,7 +85,7 @@ def may_be_refused(plan: Plan, campaign: Campaign, subject: Subject) -> bool:
     return campaign.name == SWARM or plan.cluster.nodes != size_for(subject, plan.cluster.nodes)
 
 
-def refusal_words(plan: Plan, error: str) -> str:
+def refusal_message(plan: Plan, error: str) -> str:
     return f"the subject refuses a cluster of {plan.cluster.nodes} nodes: {error}"
 
 

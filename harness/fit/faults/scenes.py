@@ -24,7 +24,7 @@ SCENES_A_ROUND, SCENES_MAX = 1, 10_000
 """A scene takes about two rounds, so the time mostly ends before the script."""
 CATCH_UPS_EVERY, SERVER_CATCH_UPS_EVERY = 2, 6
 """One of so many seeds has these scenes.  A server has fewer runs, and needs them for its operator and its threads."""
-USED = {row.name: row for row in ROW_OF.values()} | {HOLD: ROW_OF["partition"], CRASH_POINTS: None}
+SCENE_CAPABILITIES = {row.name: row for row in ROW_OF.values()} | {HOLD: ROW_OF["partition"], CRASH_POINTS: None}
 """The capabilities of scenes, each with the row that says which subjects it suits."""
 
 
@@ -32,7 +32,7 @@ def with_fitted_scenes(plan: Plan, subject: Subject, can_do: Callable[[str], boo
     """A fitted campaign leaves its objects to the scenes, because a planned write could hide what a scene has lost."""
     if not any(isinstance(planned.fault, Scenes) for planned in plan.faults):
         return plan
-    capabilities = [name for name in USED if can_do(name) and _suits(name, plan, subject)]
+    capabilities = [name for name in SCENE_CAPABILITIES if can_do(name) and _suits(name, plan, subject)]
     means = Means(frozenset(capabilities), subject.operator_actions, _may_delete(plan, subject))
     plan = replace(plan, faults=tuple(_redrawn(planned, means, plan, subject) for planned in plan.faults))
     if not any(map(means.allow, ROW_OF)):
@@ -65,7 +65,7 @@ def _has_catch_ups(plan: Plan, means: Means, subject: Subject) -> bool:
 
 
 def _suits(capability: str, plan: Plan, subject: Subject) -> bool:
-    row = USED[capability]
+    row = SCENE_CAPABILITIES[capability]
     if row is None:
         return True
     if row is POWER_LOSS and not subject.claims_durability:

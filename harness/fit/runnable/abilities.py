@@ -17,7 +17,7 @@ from harness.subjects.subject import Subject
 
 
 @cache
-def probe(transport: Transport, wiring: Wiring = "direct") -> Plan:
+def probe_plan(transport: Transport, wiring: Wiring = "direct") -> Plan:
     """Return a plan that rules out faults only by its wiring, with which to ask a backend for its support."""
     cluster = Cluster(nodes=1, transports=(transport,), wiring=wiring)
     campaign = Campaign(name="probe", shows="-", cluster=cluster, workloads=(WorkloadSpec(type="gcounter", rate=1),))
@@ -26,8 +26,8 @@ def probe(transport: Transport, wiring: Wiring = "direct") -> Plan:
 
 def support_by_kind(backend: str, subject: Subject, transport: Transport) -> Support:
     """Return each kind of fault, such as "skew".  It is possible if one of its capabilities is, with any wiring."""
-    direct = BACKENDS[backend].support(probe(transport, "direct"), subject)
-    relayed = BACKENDS[backend].support(probe(transport, "relayed"), subject)
+    direct = BACKENDS[backend].support(probe_plan(transport, "direct"), subject)
+    relayed = BACKENDS[backend].support(probe_plan(transport, "relayed"), subject)
     capabilities = [name for name in direct if name != "trigger"]  # a trigger starts a fault, and is no kind of fault
     by_kind = {kind_named(name): direct[name] for name in capabilities}
     for name in capabilities:

@@ -50,7 +50,7 @@ class _Change(NamedTuple):
     """Whether the campaigns that already run gain, too.  Such a change comes first."""
 
 
-def improvements(skipped: Iterable[Path], where: RunTarget) -> list[Improvement]:
+def find_improvements(skipped: Iterable[Path], where: RunTarget) -> list[Improvement]:
     """Return the changes that let some of the `skipped` campaigns run, the best first.  Raises BadInput."""
     changes = list(_changes(where))
     if not changes and not advice_on_hooks(where.subject):

@@ -49,8 +49,8 @@ from faults.kinds.pause import PauseSpec
 from faults.kinds.scenes import ScenesSpec
 from faults.kinds.twins import TwinsSpec
 from harness.backends.registry import has_virtual_time
-from harness.fit.cluster.pace import expected_load_s, factor_for
-from harness.fit.cluster.role_rotation import takes_roles_in_turn
+from harness.fit.cluster.pace import expected_load_s, time_factor
+from harness.fit.cluster.role_rotation import rotates_roles
 from harness.search.scheduling.partial_fault_seeds import ListWalk
 from harness.search.scheduling.time_shares import due_class, has_fixed_share
 from harness.search.work import CampaignProgress
@@ -140,7 +140,7 @@ def _wants_more_seeds(progress: CampaignProgress) -> bool:
 
 def _owes_an_outage(progress: CampaignProgress) -> bool:
     where = progress.where
-    if not takes_roles_in_turn(progress.campaign) or not has_virtual_time(where.backend):
+    if not rotates_roles(progress.campaign) or not has_virtual_time(where.backend):
         return False
     return progress.stored_runs + progress.seeds_begun < len(where.subject.layout)
 
@@ -188,7 +188,7 @@ def cost(progress: CampaignProgress) -> float:
     if not campaign.fit.enabled:
         return campaign.load_s
     subject = progress.where.subject
-    stretch = factor_for(campaign, subject.round_s or subject.kind.round_s)  # fitting slows a campaign to the subject
+    stretch = time_factor(campaign, subject.round_s or subject.kind.round_s)  # fitting slows a campaign to the subject
     return expected_load_s(campaign) * stretch
 
 

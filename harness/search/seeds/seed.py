@@ -123,7 +123,7 @@ def run_seed(
     if seems_deterministic and seed % RARE_SAMPLE != RARE_SAMPLE - SAMPLE:  # so not the first run of each campaign
         is_sampled = False
     tries = _Tries(plan, where, store, list(earlier), stores_each=stores_each_try, sampled=is_sampled)
-    is_alone_on_trial = single_node.is_trial(campaign, where.subject)
+    is_alone_on_trial = single_node.is_single_node_trial(campaign, where.subject)
     may_stop = why_service_may_stop(plan, where.subject, campaign=campaign)
     begun_s = processor_time()
     try:
@@ -131,7 +131,7 @@ def run_seed(
     except NotStarted as error:
         problem = error.problem.removesuffix(LOG_FOLLOWS)
         if size.may_be_refused(plan, campaign, where.subject):
-            return left_out(seed, "size-refused", [size.refusal_words(plan, problem)])
+            return left_out(seed, "size-refused", [size.refusal_message(plan, problem)])
         if is_alone_on_trial:
             return left_out(seed, "one-node-does-not-serve", [f"{single_node.DOES_NOT_SERVE}: {problem}"])
         raise

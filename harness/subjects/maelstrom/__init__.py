@@ -6,5 +6,5 @@
     shell_script.py   finds the `maelstrom test` in a pasted text, and command_line.py reads its options
 
 The protocol promises less than ours.  `faults` and `on_request` in its row of `harness.subjects.kinds` limit the
-faults, and `harness.fit.checks.promises` limits the rest.
+faults, and `harness.fit.checks.foreign_protocol` limits the rest.
 """

@@ -11,7 +11,7 @@ from harness.backends.namespaces import doctor as namespaces_doctor
 from harness.backends.registry import BACKENDS
 from harness.backends.simulator.lockstep import kind as lockstep
 from harness.backends.simulator.lockstep.kernel import isolation
-from harness.fit.runnable.abilities import probe
+from harness.fit.runnable.abilities import probe_plan
 from harness.subjects.subject import Subject
 from harness.support.system import USE_LINUX, local_backend
 
@@ -23,7 +23,7 @@ MAELSTROM = Subject(name="node", maelstrom="./node", file=Path("subject.toml"))
 
 
 def advice(backend, subject):
-    [obstacle] = BACKENDS[backend].obstacles(probe("quic"), subject)
+    [obstacle] = BACKENDS[backend].obstacles(probe_plan("quic"), subject)
     return obstacle.partition("; ")[2]
 
 

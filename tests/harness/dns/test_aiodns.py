@@ -6,7 +6,7 @@ import pytest
 
 import knhk
 from faults.kinds.dns import Dns
-from harness.fit.checks import dns_caches
+from harness.fit.checks import deadline
 from harness.support.errors import NotStarted
 from tests.harness.dns.test_dns_runs import FAIL, proofs, subject_of
 from tests.harness.namespaces.servers_here import run
@@ -20,7 +20,7 @@ from tests.harness.dns.named_aiodns import observe
 
 @pytest.mark.parametrize(("variant", "is_found"), [("correct", False), ("gives-up", True)])
 def test_the_lookups_of_aiohttp_meet_the_fault(tmp_path, monkeypatch, variant, is_found):
-    monkeypatch.setattr(dns_caches, "FAILURE_CACHED_S", 0)
+    monkeypatch.setattr(deadline, "FAILURE_CACHED_S", 0)
     outcome = run(subject_of(tmp_path, variant, "aiohttp"), FAIL, nodes=2, seconds=0.8, deadline_s=1, backend="sim")
     assert outcome.verdict.validity == ("invalid" if is_found else "valid"), anomalies(outcome)
     assert proofs(outcome)["dns-0"]["bites"] > 0

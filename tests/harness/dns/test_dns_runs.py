@@ -11,7 +11,7 @@ from faults.kinds import TOLERANCES
 from faults.kinds.dns import Dns
 from harness.backends.dns.service import NO_LOOK_UPS
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
-from harness.fit.checks import dns_caches
+from harness.fit.checks import deadline
 from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled_file
@@ -38,8 +38,8 @@ everywhere = pytest.mark.parametrize(
 @pytest.fixture
 def no_caches(monkeypatch):
     """A red run would wait for them."""
-    monkeypatch.setattr(dns_caches, "ADDRESS_CACHED_S", 0)
-    monkeypatch.setattr(dns_caches, "FAILURE_CACHED_S", 0)
+    monkeypatch.setattr(deadline, "ADDRESS_CACHED_S", 0)
+    monkeypatch.setattr(deadline, "FAILURE_CACHED_S", 0)
 
 
 def subject_of(directory, variant, adapter="program", tolerates='"dns"'):

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from harness.explain.campaign_words import OWN, TOPICS, campaign_lines
-from harness.fit.checks.guarantee import guarantee
+from harness.fit.checks.guarantee import describe_guarantee
 from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import read_campaign
@@ -20,7 +20,7 @@ def test_the_guarantee_stands_once_and_each_campaign_says_what_it_does():
     campaigns = [read_campaign(bundled()[name]) for name in ("baseline", "halves", "kills", "swarm-gossip")]
     first, _, *lines = campaign_lines(campaigns, WHERE)
     rows = [line for line in lines if line and not line.endswith(":")]
-    assert first.startswith(guarantee(SUBJECT, SUBJECT.types))
+    assert first.startswith(describe_guarantee(SUBJECT, SUBJECT.types))
     baseline, halves, kills, swarm = rows
     assert "no fault" in baseline and "partition (halves)" in halves and "kill" in kills and "seed" in swarm
     assert not any(SUBJECT.name in row for row in rows)

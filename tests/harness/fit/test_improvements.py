@@ -1,7 +1,7 @@
 """A change of the subject's file is proposed only if it lets skipped campaigns run."""
 
 from harness.fit.fit import SIMULATOR, RunTarget
-from harness.fit.runnable.improvements import improvements
+from harness.fit.runnable.improvements import find_improvements
 from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.plan.bundled import bundled
 from harness.subjects.subject import read_subject
@@ -21,15 +21,15 @@ def where_for(tmp_path, lines):
 def test_following_the_advice_lets_the_named_campaigns_run(tmp_path):
     before = where_for(tmp_path, 'types = ["register"]')
     assert runnable_campaigns(SKIPPED, before)[0] == []
-    (only,) = improvements(SKIPPED, before)
+    (only,) = find_improvements(SKIPPED, before)
     assert '"leader"' in only.advice and "mine.toml" in only.advice
     after = where_for(tmp_path, 'types = ["register"]\noffers = ["leader"]')
     assert [campaign.name for campaign, _ in runnable_campaigns(SKIPPED, after)[0]] == only.campaigns
 
 
 def test_a_subject_without_consensus_is_not_asked_for_a_leader(tmp_path):
-    assert improvements(SKIPPED, where_for(tmp_path, 'types = ["gset"]')) == []
+    assert find_improvements(SKIPPED, where_for(tmp_path, 'types = ["gset"]')) == []
 
 
 def test_the_reference_mesh_has_no_file_to_change():
-    assert improvements(SKIPPED, SIMULATOR) == []
+    assert find_improvements(SKIPPED, SIMULATOR) == []

@@ -5,7 +5,7 @@ from faults.kinds.cut import Cut
 from faults.kinds.kill import Kill
 from faults.planned import At, PlannedFault
 from faults.roles import Role
-from harness.fit.availability.role_outages import mostly_lacks_a_role
+from harness.fit.availability.service_stops import mostly_lacks_a_role
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign

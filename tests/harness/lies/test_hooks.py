@@ -3,7 +3,7 @@
 import pytest
 
 from harness.cli.parser import main
-from harness.fit.runnable.improvements import improvements
+from harness.fit.runnable.improvements import find_improvements
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.search.scheduling.scheduler import next_campaign
@@ -36,9 +36,9 @@ def test_hooks_count_only_beside_sign_and_the_word_byzantine(home):
 
 def test_a_subject_without_hooks_is_told_what_they_would_add(home):
     skipped = [bundled()[name] for name in (*WITH_LIES, "strangers")]
-    best, *_ = improvements(skipped, qbft(home, "wrong_hooks:WithoutSign"))
+    best, *_ = find_improvements(skipped, qbft(home, "wrong_hooks:WithoutSign"))
     assert best.campaigns == WITH_LIES and "give the class the methods sign and digest" in best.advice
-    assert not any("sign" in found.advice for found in improvements(skipped, qbft(home, tolerates=[])))
+    assert not any("sign" in found.advice for found in find_improvements(skipped, qbft(home, tolerates=[])))
 
 
 def test_the_swarms_give_most_of_their_time_to_byzantine_nodes(home):

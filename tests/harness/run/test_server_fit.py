@@ -8,7 +8,7 @@ from msgspec.structs import replace
 import knhk
 from checkers.history import CheckEntry
 from faults.kinds.disk import Disk
-from harness.fit.checks.claims import with_least_answers
+from harness.fit.checks.claims import with_min_answers
 from harness.fit.fit import RunTarget, plan_for, transports_for
 from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled
@@ -123,7 +123,7 @@ def test_a_handful_of_reads_may_all_fall_into_a_fault(reads, reads_min):
     plan = for_server("halves")
     kept = [op for op in plan.operations if op.action == "read"][:reads]
     kept += [op for op in plan.operations if op.action == "add"][:3]
-    plan = with_least_answers(replace(plan, operations=tuple(kept), checks=(CheckEntry("exposure"),)))
+    plan = with_min_answers(replace(plan, operations=tuple(kept), checks=(CheckEntry("exposure"),)))
     assert (plan.checks[0].options["reads_min"], plan.checks[0].options["writes_min"]) == (reads_min, 1)
 
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from faults.kinds import kind_of
 from faults.kinds.scene_script import ROW_OF, End, Event, FaultKind, Means, Victim, draw_scenes
-from harness.fit.faults.scenes import USED
+from harness.fit.faults.scenes import SCENE_CAPABILITIES
 from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
@@ -19,7 +19,7 @@ from harness.subjects.subject import REFERENCE, read_subject
 from harness.support.places import ROOT
 from tests.harness.scenes.plans import drawn_plan, script_of
 
-ALL = Means(frozenset(USED), ("defragment", "hand_over"), deletes=True)
+ALL = Means(frozenset(SCENE_CAPABILITIES), ("defragment", "hand_over"), deletes=True)
 
 
 def scenes_of(means, runs=40):
