@@ -121,6 +121,7 @@ MODULES = {
     "harness.node_process": "harness.subjects.sans_io.node_process",
     "harness.observers.mesh.adapter": "harness.observers.mesh.observation",
     "harness.output": "harness.support.output",
+    "harness.pack.scanner": "harness.pack.token_formats",
     "harness.plan.adapter": "harness.plan.observation",
     "harness.plan.deadline": "harness.adapters.mesh.deadline",
     "harness.plan.rounds": "harness.adapters.mesh.rounds",

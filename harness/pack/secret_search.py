@@ -20,9 +20,9 @@ from pathlib import Path, PurePath
 
 import msgspec
 
-from harness.pack import scanner
 from harness.pack.privacy import Withheld
 from harness.pack.texts import beginning_of
+from harness.pack.token_formats import find_tokens
 from harness.run.programs.builds import files_below
 from harness.support.random_words import looks_random, random_words
 from harness.support.secret_values import PREFIX, Secrets, is_secret_name, is_value, named_in_log
@@ -38,10 +38,23 @@ WITHHELD_FILES_MAX, WITHHELD_BYTES_MAX = 200, 64 << 10
 _ONE_WORD = re.compile(r"[\w+/=.-]+")
 _HASH = re.compile(r"(?i:sha-?\d+|md5|hash|digest|checksum|commit|revision|integrity)\W{0,5}(?:[\w./-]*[:=@])?$")
 _ID = re.compile(r"(?:.*[^A-Za-z\d])?(?:0x)?[\da-fA-F-]+")
+_KEYWORD = re.compile(
+    r"secret|token|passw(?:or)?d|pwd|contrase[nñ]a|_pass\b|(?:db|database|key)_?pass"
+    r"|(?:account|api|auth|client|database|db|nessus|priv|private|service)_?key|recaptcha_.*key",
+    re.IGNORECASE,
+)
+_LOCK_FILES = (
+    *(".lock", ".lock.json", ".lockfile", ".sum", "go.mod", "package-lock.json", "pnpm-lock.yaml"),
+    *("Cartfile.resolved", "Package.resolved", "cabal.project.freeze"),
+)
+
+
+def _has_keyword(name: str) -> bool:
+    return _KEYWORD.search(re.sub("[.-]", "_", name)) is not None
 
 
 def hints_at_a_secret(name: str) -> bool:
-    has_hint = is_secret_name(name) or scanner.has_keyword(name) or bool(_words_of(name) & {"key", "keys", "auth"})
+    has_hint = is_secret_name(name) or _has_keyword(name) or bool(_words_of(name) & {"key", "keys", "auth"})
     return has_hint and not _is_public(name)
 
 
@@ -64,7 +77,7 @@ def find_in_file(secrets: Secrets, text: str, source: str) -> None:
     for setting in filter(_is_hinted, settings_in(text, source)):
         if setting.line not in allowed:
             secrets.add(".".join(setting.names[-2:]), setting.value, source, spellings=setting.spellings)
-    for kind, token in scanner.tokens_in(text):
+    for kind, token in find_tokens(text):
         secrets.add(kind, token, source)
 
 
@@ -113,7 +126,7 @@ def find_in_variables(secrets: Secrets, variables: Mapping[str, str], source: st
         is_hinted = is_secret_name(name) or _is_hinted(Setting((name,), value, 1))
         if looks_random(value) and (is_long_word or is_hinted) and not os.path.lexists(value):
             secrets.add_as_it_is(name, value, source)
-        for kind, token in scanner.tokens_in(value):
+        for kind, token in find_tokens(value):
             secrets.add(kind, token, source)
 
 
@@ -134,7 +147,7 @@ def find_in_logs(secrets: Secrets, logs: Sequence[Path], public_words: Container
     """A word of the packed code is no secret, as in "token=expired".  Its placeholder would break that code."""
     for log in logs:
         for _, text in texts_in(log):
-            for name, value in (*named_in_log(text), *scanner.tokens_in(text)):
+            for name, value in (*named_in_log(text), *find_tokens(text)):
                 value = re.split(r"…|\.\.\.", value)[0]  # what follows may be the end of something else
                 is_known = any(hit.end - hit.start >= len(value) - 2 for hit in secrets.finder.hits(value))
                 is_word = value.lower() in public_words and not any(map(str.isdigit, value))
@@ -175,7 +188,7 @@ def doubts_in_file(secrets: Secrets, text: str, name: str) -> Iterator[tuple[int
         is_settled = setting.line in allowed or PREFIX in setting.value or secrets.is_harmless(setting.value)
         if is_doubtful and not is_settled:
             yield setting.line, f"the value of {own}"
-    for number, line in enumerate([] if scanner.is_lock_file(name) else text.split("\n"), 1):
+    for number, line in enumerate([] if name.endswith(_LOCK_FILES) else text.split("\n"), 1):
         if number not in allowed and any(_random_words(secrets, line)):
             yield number, "a random word"
 

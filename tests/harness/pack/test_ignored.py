@@ -1,6 +1,7 @@
 """Ignored files stay in the project.  Git itself says which files it ignores."""
 
 import os
+import random
 import shutil
 import subprocess
 from pathlib import Path
@@ -34,14 +35,26 @@ NAMES = (
 )
 
 
-@pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
+needs_git = pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path_factory, monkeypatch):
+    """Hide the Git settings of whoever runs the tests."""
+    for name in [name for name in os.environ if name.startswith(("GIT_", "XDG_CONFIG"))]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("HOME", str(tmp_path_factory.mktemp("home")))
+    return Path.home()
+
+
+def git(directory, *words):
+    command = ["git", "-c", "user.name=a", "-c", "user.email=a@example.org", "-c", "core.quotePath=false", *words]
+    return subprocess.run(command, cwd=directory, capture_output=True, encoding="utf-8").stdout
+
+
+@needs_git
 @pytest.mark.parametrize("checkout", ["main", "worktree"])
 def test_the_same_files_are_ignored_as_in_git(tmp_path, checkout):
-    def git(directory, *words):
-        command = ["git", "-c", "user.name=a", "-c", "user.email=a@example.org", *words]
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
-        return subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True).stdout
-
     git(tmp_path, "init", "main")
     git(tmp_path / "main", "commit", "--allow-empty", "--message", "first")
     git(tmp_path / "main", "worktree", "add", "../worktree")
@@ -53,6 +66,61 @@ def test_the_same_files_are_ignored_as_in_git(tmp_path, checkout):
     ours = [name for name in NAMES.split() if ignores.ignored_by(project / name)]
     assert ours == git(project, "check-ignore", *NAMES.split()).split()
     assert "excluded" in ours and "sub/wanted.log" not in ours
+
+
+GLOBS = [
+    *("a", "b", "*", "**", "a*", "*.log", "?", "??", "é", "[ab]", "[!a]", "[a-c].log", "[[:digit:]]", "[[:punct:]]a"),
+    *("\\#a", "\\!a", "a\\ ", " a", "[![:alpha:]]"),
+]
+LEAVES = ["a.log", "c", "7", "é", "#a", "!a", "a ", " a"]
+TREE = [f"{directory}{leaf}" for directory in ("", "a/", "b/", "a/a/", "a/b/", "b/a/b/") for leaf in LEAVES]
+
+
+def random_rules(draw):
+    lines = []
+    for _ in range(draw.randint(1, 5)):
+        glob = "/".join(draw.choices(GLOBS, k=draw.choice([1, 1, 2, 3]), weights=[4] * 4 + [1] * (len(GLOBS) - 4)))
+        lines.append(draw.choice(["", "", "", "/", "!", "!/"]) + glob + draw.choice(["", "", "", "/", "  ", "\\"]))
+    return "\n".join(lines)
+
+
+@needs_git
+def test_random_rules_ignore_the_same_files_as_in_git(tmp_path):
+    git(tmp_path, "init")
+    write(tmp_path, dict.fromkeys(TREE, ""))
+    sizes = set()
+    for seed in range(60):
+        draw = random.Random(seed)
+        rules = {name: random_rules(draw) for name in (".gitignore", "a/.gitignore", ".git/info/exclude")}
+        write(tmp_path, rules)
+        ignores = GitIgnores(tmp_path)
+        ours = [name for name in TREE if ignores.ignored_by(tmp_path / name)]
+        assert ours == git(tmp_path, "check-ignore", *TREE).splitlines(), rules
+        sizes.add(len(ours))
+    assert len(sizes) > 10
+
+
+@needs_git
+@pytest.mark.parametrize("has_git", [True, False])
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {".config/git/ignore": "private"},
+        {
+            ".gitconfig": '[core]\n\texcludesFile = "~/my rules" ; mine',
+            "my rules": "private",
+            ".config/git/ignore": "*",
+        },
+    ],
+)
+def test_the_users_own_exclude_file_applies(tmp_path, home, monkeypatch, settings, has_git):
+    git(tmp_path, "init")
+    write(home, settings)
+    write(tmp_path, {"private": "", "public": ""})
+    assert git(tmp_path, "check-ignore", "private", "public").split() == ["private"]
+    if not has_git:
+        monkeypatch.setenv("PATH", str(home))
+    assert taken(tmp_path) == {"public"}
 
 
 def test_a_project_without_a_repository_has_only_its_own_rules(tmp_path):
