@@ -13,7 +13,7 @@ from harness.api.cluster import Cluster
 from harness.api.pytest_plugin import require_backend, store_of, where_of_options
 from harness.api.pytest_projects import project_of
 from harness.run.records.store import safe_name
-from harness.search.seeds.seed import seed_result
+from harness.search.seeds.result_builder import seed_result
 from harness.search.summary.coverage import Coverage
 from harness.support.errors import Unsupported
 from harness.support.output import plain

@@ -30,14 +30,20 @@ from harness.plan.campaign import Transport
 from harness.project import find_project
 from harness.run.records.store import note_presented, read_verdict
 from harness.search.distributed.search_record import Recording
-from harness.search.scheduling.redundant_campaigns import without_covered
-from harness.search.scheduling.shard import WHOLE, Shard
+from harness.search.scheduling.redundant_campaigns import without_redundant
+from harness.search.scheduling.shard import UNSHARDED, Shard
 from harness.search.search import search
-from harness.search.summary.coverage import fold_by_reason
+from harness.search.summary.coverage import lines_by_reason
 from harness.search.summary.ending import advice_lines, ending_lines, omissions, shard_lines
 from harness.search.summary.results import SweepResult, SweepTotals, distinct
 from harness.search.sweep import explain
-from harness.search.timed_sweep import KnownOf, SweepOptions, campaigns_to_sweep, real_time_runs, sweep_for
+from harness.search.timed_sweep import (
+    KnownFailureScope,
+    SweepOptions,
+    campaigns_to_sweep,
+    real_time_campaigns_of,
+    sweep_for,
+)
 from harness.search.work import CampaignProgress, Until, Work
 from harness.shrink.smallest import AT_ONCE_S, rank_for_explaining, stored_lines
 from harness.subjects.subject import read_subject
@@ -58,7 +64,7 @@ def sweep(
     with_large: bool = False,
     verbose: bool = False,
     junit: Path | None = None,
-    shard: Shard = WHOLE,
+    shard: Shard = UNSHARDED,
 ) -> int:
     """Run campaigns with many seeds and print the results.  `with_large` adds the large ones, with every tenth seed."""
     is_named = not with_large
@@ -185,7 +191,7 @@ def timed_sweep(
     junit: Path | None = None,
     only_this_backend: bool = True,
     runs: int | None = None,
-    shard: Shard = WHOLE,
+    shard: Shard = UNSHARDED,
 ) -> int:
     """Run new seeds of the campaigns until the time is over, or for `runs` seeds, and print the distinct failures.
 
@@ -198,11 +204,12 @@ def timed_sweep(
         asked["--seed"] = first_seed
     recording = Recording(store, where.subject, shard, backend=where.backend, options=asked)
     if is_plain:
-        paths = without_covered(paths, where.backend)
+        paths = without_redundant(paths, where.backend)
     chosen, others = campaigns_to_sweep(paths, where, dask)
     seconds = max(seconds - (time.monotonic() - begun), seconds / 2)  # fitting all campaigns takes seconds
     missing_backend = obstacle_here(where.backend, where.subject) if others and not chosen else None
     obstacles = {name: missing_backend or reason for name, reason in others}
+    scope = KnownFailureScope(where.subject.file, where.backend if only_this_backend else None)
     totals = sweep_for(
         seconds,
         SweepOptions(
@@ -210,10 +217,10 @@ def timed_sweep(
             jobs,
             dask=dask,
             with_large=with_large,
-            needs_fault=is_plain,
+            must_test_claims=is_plain,
             obstacles=obstacles,
             named=not is_plain,
-            in_real_time=real_time_runs(chosen) if is_plain and not only_this_backend else (),
+            real_time_campaigns=real_time_campaigns_of(chosen) if is_plain and not only_this_backend else (),
             runs=runs,
             shard=shard,
         ),
@@ -221,7 +228,7 @@ def timed_sweep(
         first_seed=first_seed,
         keep_all=keep_all,
         until_caught=until_caught,
-        known_of=KnownOf(where.subject.file, where.backend if only_this_backend else None) if is_plain else None,
+        known_failure_scope=scope if is_plain else None,
     )
     for name, reason in obstacles.items():
         totals.coverage.skip(name, where, reason)
@@ -324,7 +331,7 @@ def nightly(
     verbose: bool = False,
     junit: Path | None = None,
     first_seed: int = 0,
-    shard: Shard = WHOLE,
+    shard: Shard = UNSHARDED,
 ) -> int:
     """Search for failures for a time, and write a report that compares the night with earlier ones.
 
@@ -372,7 +379,7 @@ def list_campaigns(*, where: RunTarget, verbose: bool = False) -> int:
     elif not found and (obstacle := obstacle_here(where.backend, where.subject)):
         shown.append(f"no campaign can run here: {obstacle}")
     elif not found:
-        shown += ["no campaign can run here:", *(f"  {line}" for line in fold_by_reason(reasons))]
+        shown += ["no campaign can run here:", *(f"  {line}" for line in lines_by_reason(reasons))]
     elif others:
         shown += ["", f"{counted(len(others), 'other campaign')} cannot run here; --verbose says why"]
         shown += advice_lines(find_improvements([path for path in paths if path.stem in reasons], where))

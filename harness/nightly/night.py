@@ -62,8 +62,8 @@ from harness.search.known_bugs.known_failures import KnownFailures
 from harness.search.known_bugs.replay_corpus import repeat_corpus
 from harness.search.known_bugs.replay_stored import repeat_stored
 from harness.search.loops.workers import CLEAN_UP_S
-from harness.search.scheduling.redundant_campaigns import without_covered
-from harness.search.scheduling.shard import WHOLE, Shard
+from harness.search.scheduling.redundant_campaigns import without_redundant
+from harness.search.scheduling.shard import UNSHARDED, Shard
 from harness.search.summary.coverage import Coverage
 from harness.search.summary.ending import omissions_of
 from harness.search.summary.results import SweepTotals
@@ -114,7 +114,7 @@ def run_night(
     backend: str | None = None,
     ledger: Ledger | None = None,
     first_seed: int = 0,
-    shard: Shard = WHOLE,
+    shard: Shard = UNSHARDED,
 ) -> tuple[Path, Night]:
     """Search for failures for `seconds`, and add the result to nights.jsonl.  Return the night's store and the result.
 
@@ -284,7 +284,7 @@ def _choose_campaigns(
                 raise BadInput("--backend", backend, problem)
             left_out.append(Part(backend, None, f"left out: {problem}"))
             continue
-        paths = without_covered(everything, backend) if kind.virtual_time or subject is not None else of_reference
+        paths = without_redundant(everything, backend) if kind.virtual_time or subject is not None else of_reference
         found, others = campaigns_to_sweep(paths, where, dask)
         (simulated if kind.virtual_time else real).extend(found)
         if found and dask is None:  # else the first run would decide, whose transport may lack some faults
@@ -298,8 +298,8 @@ def _choose_campaigns(
         coverage.skipped.pop(campaign.name, None)
     already_run = (ACCEPTANCE,) if claims_more_than_convergence(read_subject(subject)) else ()
     return NightCampaigns(
-        SweepOptions(real, jobs, dask=dask, needs_fault=True, obstacles=obstacles[False], already_run=already_run),
-        SweepOptions(simulated, jobs, dask=dask, with_large=True, needs_fault=True, obstacles=obstacles[True]),
+        SweepOptions(real, jobs, dask=dask, must_test_claims=True, obstacles=obstacles[False], already_run=already_run),
+        SweepOptions(simulated, jobs, dask=dask, with_large=True, must_test_claims=True, obstacles=obstacles[True]),
         left_out,
     )
 

@@ -21,7 +21,7 @@ from harness.outcome.ledger import Ledger
 from harness.search.summary.coverage import Coverage
 from harness.search.summary.ending import not_compared_words, problem_lines
 from harness.search.summary.results import NOT_STARTED, SweepTotals, reached_line
-from harness.search.timed_sweep import SweepOptions, for_option, ledger_before_runs, opening_needs_s, sweep_for
+from harness.search.timed_sweep import SweepOptions, estimate_opening_s, for_option, ledger_before_runs, sweep_for
 from harness.support.output import say
 
 AFTER_ACCEPTANCE_S = 20.0
@@ -136,7 +136,7 @@ class NightSweeps:
             self.parts.append(Part(f"{name}, {campaign}", False, f"{NOT_STARTED}: {error}"))
             self.coverage.skipped[campaign] = NOT_STARTED
         if totals.opening_left:
-            self.times_as_long = opening_needs_s(totals, for_s) / for_s
+            self.times_as_long = estimate_opening_s(totals, for_s) / for_s
         self.coverage.merge(totals.coverage)
 
 
@@ -152,8 +152,8 @@ def sweep_part(name: str, totals: SweepTotals) -> Part:
         words.append(f"the opening ended after {totals.opening_ended_s:.0f} s")
     elif totals.opening_left:
         words.append("the opening did not end")
-    if totals.at_once > 1:
-        words.append(f"clusters at once on one machine: up to {totals.at_once}")
+    if totals.max_clusters > 1:
+        words.append(f"clusters at once on one machine: up to {totals.max_clusters}")
     if totals.interrupted:
         words.append("interrupted")
     if totals.unstored:

@@ -25,8 +25,8 @@ from harness.run.records.store import COUNTED, PRESENTED, is_store, point_latest
 from harness.search.distributed.search_record import SearchRecord, read_record, record_files
 from harness.search.distributed.tested_code import differing
 from harness.search.failures.stored_failures import is_open_failure
-from harness.search.scheduling.shard import WHOLE
-from harness.search.summary.coverage import LEFT_OUT, Coverage, some_of
+from harness.search.scheduling.shard import UNSHARDED
+from harness.search.summary.coverage import LEFT_OUT, Coverage, abbreviate_names
 from harness.support.errors import BadInput, require
 
 JOINED = "joined"
@@ -100,7 +100,7 @@ def _problems_of(searches: Sequence[Found]) -> Iterator[str]:
     yield from (f"{found} did not end" for found in searches if not found.record.has_ended)
     for found in ended[1:]:
         if names := _other_code(ended[0].record, found.record):
-            yield f"{found} has tested other code than {ended[0]}: {some_of(names)}"
+            yield f"{found} has tested other code than {ended[0]}: {abbreviate_names(names)}"
     divided = defaultdict(list)
     for found in searches:
         if found.record.shard.label:
@@ -121,9 +121,9 @@ def _problems_of_shards(shards: Sequence[Found]) -> Iterator[str]:
     of = first.record.shard.of
     copies = Counter(found.record.shard.number for found in shards)
     if missing := [f"{number}/{of}" for number in range(1, of + 1) if number not in copies]:
-        yield f"missing shards: {some_of(missing)}"
+        yield f"missing shards: {abbreviate_names(missing)}"
     if doubled := [f"{number}/{of}" for number, count in copies.items() if count > 1]:
-        yield f"shards that are there more than once: {some_of(doubled)}"
+        yield f"shards that are there more than once: {abbreviate_names(doubled)}"
     for found in shards[1:]:
         for option in differing(first.record.options, found.record.options):
             values = f"{found.record.options[option]} and {first.record.options[option]}"
@@ -134,7 +134,10 @@ def joined_record(stores: Stores, into: Path) -> SearchRecord:
     """Return the record of all searches as one, with paths into the store `into`.  Raises BadInput."""
     subjects = list(dict.fromkeys(found.record.subject for found in stores.searches))
     require(
-        len(subjects) <= 1, "join", "", f"the stores are of several subjects: {some_of(subjects)}; join those of each"
+        len(subjects) <= 1,
+        "join",
+        "",
+        f"the stores are of several subjects: {abbreviate_names(subjects)}; join those of each",
     )
     ledger, coverage = Ledger(), Coverage()
     for found in stores.searches:
@@ -148,7 +151,7 @@ def joined_record(stores: Stores, into: Path) -> SearchRecord:
     return SearchRecord(
         subject=next(iter(subjects), ""),
         store=str(into),
-        shard=WHOLE,
+        shard=UNSHARDED,
         has_ended=True,
         seconds=sum(found.record.seconds for found in stores.searches),
         files=next((found.record.files for found in stores.searches), {}),

@@ -31,7 +31,7 @@ from harness.run.records.store import COUNTED, RETRY_WORDS, Counted, Retried
 from harness.search.distributed.search_record import read_record, record_files
 from harness.search.failures.stored_failures import read_settled
 from harness.search.seeds.skipped_runs import why_skipped
-from harness.search.summary.coverage import LEFT_OUT, LeftOut, some_of
+from harness.search.summary.coverage import LEFT_OUT, LeftOut, abbreviate_names
 from harness.support.errors import BadInput
 
 CAMPAIGNS_NAMED = 6
@@ -316,7 +316,7 @@ def _why_not_green(night: Compared) -> str:
     if failed := [part.name for part in night.parts if part.ok is False]:
         return f", but these parts failed: {', '.join(failed)}"
     if untested := [row.name for row in night.claims if row.state == "not tested" and row.counts]:
-        return f", but not tested: {some_of(untested)}"
+        return f", but not tested: {abbreviate_names(untested)}"
     return "" if night.result == "passed" else f", but the result is {night.result}"
 
 

@@ -18,7 +18,7 @@ from harness.search.known_bugs.corpus import accepted_bugs
 from harness.search.loops.clusters import ClusterLoop
 from harness.search.loops.listed_loop import ListedLoop
 from harness.search.loops.loop import Loop
-from harness.search.seeds.unfinished import close_unfinished, keep_abandoned
+from harness.search.seeds.unfinished import clean_up_abandoned_runs, prune_unfinished_runs
 from harness.search.work import CampaignProgress, Until, Work
 
 
@@ -39,8 +39,8 @@ def search(work: Work, until: Until) -> Iterator[CampaignProgress]:
     finally:  # the workers have ended, so nobody else writes into the store
         if work.store is not None:
             for _, job in loop.running.values():
-                keep_abandoned(work.store, job.progress.campaign.name, job.seeds)
-            work.totals.unfinished += close_unfinished(work.store, since=begun)
+                clean_up_abandoned_runs(work.store, job.progress.campaign.name, job.seeds)
+            work.totals.unfinished += prune_unfinished_runs(work.store, since=begun)
         work.totals.ended = time.monotonic()
 
 

@@ -40,9 +40,9 @@ from harness.search.known_bugs.known_failures import FailingAgain, KnownFailures
 from harness.search.known_bugs.replay_corpus import repeat_corpus
 from harness.search.known_bugs.replay_stored import repeat_stored
 from harness.search.scheduling.feedback import Scheduler
-from harness.search.scheduling.partial_fault_seeds import ListWalk
+from harness.search.scheduling.partial_fault_seeds import PartialFaultSeeds
 from harness.search.scheduling.scheduler import in_opening, opening_has_ended, takes_single_seeds, unfinished_opening
-from harness.search.scheduling.shard import WHOLE, Shard
+from harness.search.scheduling.shard import UNSHARDED, Shard
 from harness.search.search import search
 from harness.search.seeds.seed import SeedResult
 from harness.search.summary.results import SweepTotals
@@ -63,7 +63,7 @@ class SweepOptions:
     """The campaigns of a timed sweep, and its workers: `jobs` processes, or those of the scheduler at `dask`.
 
     With `jobs` None, the machine decides.  `with_large` adds the large campaigns in the simulator.  With
-    `needs_fault`, no campaign was named, and the sweep must test the subject's claims.  `obstacles` says why other
+    `must_test_claims`, no campaign was named, and the sweep must test the subject's claims.  `obstacles` says why other
     campaigns cannot run.  `watch` is called about once a second.
     """
 
@@ -72,24 +72,24 @@ class SweepOptions:
     gives_way: bool = False
     dask: str | None = None
     with_large: bool = False
-    needs_fault: bool = False
+    must_test_claims: bool = False
     watch: Callable[[], None] | None = None
     obstacles: Mapping[str, str] = field(default_factory=dict)
     named: bool = False
     already_run: Collection[str] = ()
     """The campaigns that the opening leaves to another part of a nightly run."""
-    in_real_time: Sequence[tuple[Campaign, RunTarget]] = ()
+    real_time_campaigns: Sequence[tuple[Campaign, RunTarget]] = ()
     """Beside simulated campaigns: those that get one seed on real nodes, before the simulator fills the machine."""
     earlier: Sequence[FailingAgain] = ()
     """The failures of earlier searches that the store has, and that still show."""
     runs: int | None = None
     """With a number of runs, the time of the sweep is infinite."""
-    shard: Shard = WHOLE
+    shard: Shard = UNSHARDED
     next_listed_seeds: Mapping[str, int] = field(default_factory=dict)
     """By backend, the seed of `partial-faults` at which the last nightly run has stopped."""
 
 
-class KnownOf(NamedTuple):
+class KnownFailureScope(NamedTuple):
     """`subject` is a subject file.  With `only_backend`, its failures on other real backends are left out."""
 
     subject: Path | None
@@ -104,26 +104,26 @@ def sweep_for(
     first_seed: int = 0,
     keep_all: bool = False,
     until_caught: bool = False,
-    known_of: KnownOf | None = None,
+    known_failure_scope: KnownFailureScope | None = None,
 ) -> SweepTotals:
     """Run new seeds of the campaigns until the time is over, or until Ctrl-C.  `keep_all` stores every run.
 
-    With `known_of`, the known failures of that subject come first.
+    With `known_failure_scope`, the known failures of that subject come first.
     """
 
-    def with_new_seeds(campaign: Campaign, where: RunTarget, margin_s: float = 0.0) -> CampaignProgress:
+    def with_new_seeds(campaign: Campaign, where: RunTarget, min_budget_s: float = 0.0) -> CampaignProgress:
         stored_seeds = seeds_in_store.of(campaign.name) if seeds_in_store is not None else set()
         seeds = (seed for seed in options.shard.own_seeds(first_seed) if seed not in stored_seeds)
         resumed_at = options.next_listed_seeds.get(where.backend)
-        walk = ListWalk.of(campaign, where, first_seed, resumed_at=resumed_at)
+        walk = PartialFaultSeeds.of(campaign, where, first_seed, resumed_at=resumed_at)
         return CampaignProgress(
             campaign,
             where,
             seeds if walk is None else walk.seeds(options.shard, without=stored_seeds),
             named=options.named,
-            margin_s=margin_s,
+            min_budget_s=min_budget_s,
             stored_runs=len(stored_seeds),
-            walk=walk,
+            partial_fault_seeds=walk,
         )
 
     earlier = list(options.earlier)
@@ -137,20 +137,22 @@ def sweep_for(
     campaigns: list[CampaignProgress] = []
     try:
         totals.ledger.merge(ledger_before_runs(options))
-        if known_of is not None:
+        if known_failure_scope is not None:
             begun = time.monotonic()
-            earlier += _repeat_known(known_of, store, totals, options.shard, until=begun + seconds * KNOWN_SHARE)
+            earlier += _repeat_known(
+                known_failure_scope, store, totals, options.shard, until=begun + seconds * KNOWN_SHARE
+            )
             seconds -= min(time.monotonic() - begun, seconds * KNOWN_SHARE)
         open_failures = {failing.stored.fingerprint for failing in earlier}
         seeds_in_store = None if is_counted else SeedsRun(store, open_failures)
         campaigns = [with_new_seeds(campaign, where) for campaign, where in options.campaigns]
         if campaigns and options.with_large and seconds > LARGE_S:
             large_campaigns = _large_campaigns(campaigns[0].where, totals)
-            campaigns += [with_new_seeds(campaign, where, margin_s=LARGE_S) for campaign, where in large_campaigns]
+            campaigns += [with_new_seeds(campaign, where, min_budget_s=LARGE_S) for campaign, where in large_campaigns]
         _choose_opening(campaigns, totals.ledger, options)
         for failure in earlier:
             triage.take_earlier(failure, next(iter(campaigns), None))
-        real = [with_new_seeds(campaign, where) for campaign, where in options.in_real_time]
+        real = [with_new_seeds(campaign, where) for campaign, where in options.real_time_campaigns]
         if real and options.shard.is_first and not (until_caught and _has_failed(totals)):
             seconds = max(seconds - _run_once(real, triage), seconds / 2)
         if until_caught and _has_failed(totals):
@@ -160,7 +162,7 @@ def sweep_for(
         triage.time.ends_at = time.monotonic() + seconds
         if until_caught:
             triage.jobs_at_end = options.jobs or processors()
-        work = _NewSeeds(
+        work = _TimedSweepWork(
             campaigns,
             options.jobs,
             store,
@@ -182,12 +184,12 @@ def sweep_for(
         triage.close()
     if not totals.ledger.ended_by_failure:
         totals.opening_left = unfinished_opening(campaigns)
-        totals.opening_spent_s = sum(progress.first_run_s for progress in campaigns if in_opening(progress))
+        totals.opening_spent_s = sum(progress.first_run_work_s for progress in campaigns if in_opening(progress))
         if options.runs is not None:
             opening_runs = sum(map(in_opening, campaigns))
             totals.ledger.more_time = runs_option(2 * max(options.runs, opening_runs))
         elif totals.opening_left:
-            totals.ledger.more_time = for_option(totals.spent_before_s + opening_needs_s(totals, seconds))
+            totals.ledger.more_time = for_option(totals.spent_before_s + estimate_opening_s(totals, seconds))
     return totals
 
 
@@ -204,11 +206,17 @@ def _has_failed(totals: SweepTotals) -> bool:
 
 
 def _repeat_known(
-    known_of: KnownOf, store: Path, totals: SweepTotals, shard: Shard, *, until: float
+    known_failure_scope: KnownFailureScope, store: Path, totals: SweepTotals, shard: Shard, *, until: float
 ) -> list[FailingAgain]:
     """Repeat the corpus and the failures of `store`, also those of the nightly runs in it."""
     known = KnownFailures(
-        find_project(), known_of.subject, store, totals.ledger, totals.coverage, until, known_of.only_backend
+        find_project(),
+        known_failure_scope.subject,
+        store,
+        totals.ledger,
+        totals.coverage,
+        until,
+        known_failure_scope.only_backend,
     )
     if shard.is_first:
         totals.known += repeat_corpus(known).in_lines()
@@ -225,12 +233,12 @@ def _run_once(campaigns: Sequence[CampaignProgress], triage: Triage) -> float:
     for progress in campaigns:
         progress.seeds_left = 1
         say(f"{progress.name} runs first, on {progress.where.backend}: the simulator measures only waits")
-    work = _NewSeeds(campaigns, 1, triage.store, triage.totals, keep_all=triage.keep_all, triage=triage)
+    work = _TimedSweepWork(campaigns, 1, triage.store, triage.totals, keep_all=triage.keep_all, triage=triage)
     list(search(work, Until()))
     return time.monotonic() - begun
 
 
-def real_time_runs(campaigns: Sequence[tuple[Campaign, RunTarget]]) -> list[tuple[Campaign, RunTarget]]:
+def real_time_campaigns_of(campaigns: Sequence[tuple[Campaign, RunTarget]]) -> list[tuple[Campaign, RunTarget]]:
     """Return those of the simulated campaigns that a claim needs in real time, if this machine can run them so."""
     found = []
     for campaign, where in campaigns:
@@ -252,14 +260,14 @@ def ledger_before_runs(options: SweepOptions) -> Ledger:
         ledger.expect(campaign.name)
     for name, obstacle in options.obstacles.items():
         ledger.expect(name, obstacle=obstacle)
-    if not options.needs_fault:
+    if not options.must_test_claims:
         return ledger
     ledger.must_test_claims = True
     by_backend = {where.backend: where for _, where in options.campaigns}
     for where in by_backend.values():
         runnable = {campaign.name: campaign for campaign, there in options.campaigns if there.backend == where.backend}
         ledger.expect_claims(claims_to_test(where, runnable, options.obstacles))
-    for campaign, where in options.in_real_time:
+    for campaign, where in options.real_time_campaigns:
         there = claims_to_test(where, {campaign.name: campaign}, options.obstacles)
         ledger.expect_claims({name: claim for name, claim in there.items() if campaign.name in claim.runs})
     return ledger
@@ -271,12 +279,12 @@ def _choose_opening(campaigns: Sequence[CampaignProgress], ledger: Ledger, optio
     for progress in campaigns:
         campaign = progress.campaign
         if campaign.is_bundled and ledger.claims:
-            progress.opens = campaign.name in of_claims
+            progress.in_opening = campaign.name in of_claims
         else:
-            progress.opens = campaign.fit.opening
+            progress.in_opening = campaign.fit.opening
 
 
-def opening_needs_s(totals: SweepTotals, seconds: float) -> float:
+def estimate_opening_s(totals: SweepTotals, seconds: float) -> float:
     """Return a time in which the opening would end.  The runs that it has had in `seconds` give only a rough pace."""
     return max(seconds * 1.5, seconds + OPENING_MARGIN * sum(totals.opening_left.values()))
 
@@ -313,16 +321,16 @@ def campaigns_to_sweep(
 
 
 @dataclass(kw_only=True)
-class _NewSeeds(Work):
+class _TimedSweepWork(Work):
     """The work of a timed sweep."""
 
     triage: Triage
-    endless = True
+    is_open_ended = True
 
     def __post_init__(self) -> None:
         self._scheduler = Scheduler(self.campaigns, self.totals.ledger)
 
-    def choose(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
+    def choose_campaign(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
         return self._scheduler.choose(campaigns)
 
     def takes_single_seeds(self, progress: CampaignProgress) -> bool:
@@ -337,7 +345,7 @@ class _NewSeeds(Work):
         if job := self.triage.next_shrink(has_new_runs=has_new_runs):
             self.shrinks.append(job)
 
-    def take(self, progress: CampaignProgress, run: SeedResult) -> None:
+    def record_run(self, progress: CampaignProgress, run: SeedResult) -> None:
         for earlier in run.retried:
             say(f"{progress.campaign.name} seed {run.seed}: {earlier.line()}")
         if self.totals.opening_ended_s is None and in_opening(progress) and opening_has_ended(self.campaigns):

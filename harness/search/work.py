@@ -15,8 +15,8 @@ from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.campaign import Campaign, OpenCampaign, read_campaign
 from harness.project import Project
 from harness.search.known_bugs.accepted import AcceptedBugs
-from harness.search.scheduling.partial_fault_seeds import ListWalk
-from harness.search.scheduling.shard import WHOLE, Shard
+from harness.search.scheduling.partial_fault_seeds import PartialFaultSeeds
+from harness.search.scheduling.shard import UNSHARDED, Shard
 from harness.search.seeds.seed import SeedResult, Try
 from harness.search.summary.results import SweepResult, SweepTotals
 from harness.support.errors import BadInput
@@ -51,25 +51,25 @@ class CampaignProgress:
     path: Path = Path()
     named: bool = False
     """Whether the user has asked for this campaign by its name."""
-    opens: bool = False
+    in_opening: bool = False
     """Whether it belongs to the opening of a timed sweep."""
-    owed_nodes: int = 0
+    failover_nodes: int = 0
     """If its claim needs a run for each node: how many nodes these are."""
-    owes_evidence: bool = False
+    lacks_evidence: bool = False
     """Whether it is a short run of a claim that no run has tested yet."""
     stored_runs: int = 0
     """The runs of the campaign that were in the store before the search."""
-    margin_s: float = 0.0
+    min_budget_s: float = 0.0
     """No run begins if less time than this is left.  In a `RunList`, none begins before so much work is done."""
     seeds_begun: int = 0
     """The seeds that batches have taken, whether their runs have ended or not."""
     batches_running: int = 0
     spent_s: float = 0.0
     """The work seconds of all its runs.  A run that has not ended yet counts with an estimate."""
-    first_run_s: float = 0.0
-    longest_s: float = 0.0
+    first_run_work_s: float = 0.0
+    max_work_s: float = 0.0
     """The work seconds of its first run, and of its costliest one."""
-    slowest_s: float = 0.0
+    max_wall_s: float = 0.0
     """The real time of its slowest run."""
     last_run: SeedResult | None = None
     """The run that ended last.  A skipped seed is no run."""
@@ -83,7 +83,7 @@ class CampaignProgress:
     """Whether every dask worker has an obstacle to the campaign."""
     accepted: AcceptedBugs = field(default_factory=AcceptedBugs)
     """The accepted bugs of its subject."""
-    walk: ListWalk | None = None
+    partial_fault_seeds: PartialFaultSeeds | None = None
     """Where its `seeds` come from, if they walk through the list of partial faults."""
 
     def __post_init__(self) -> None:
@@ -121,14 +121,14 @@ class CampaignProgress:
             self.spent_s += run.work_s - estimate_s
         if run.lacking:
             return
-        self.first_run_s = self.first_run_s or run.work_s
-        self.longest_s = max(self.longest_s, run.work_s)
-        self.slowest_s = max(self.slowest_s, run.wall_s)
+        self.first_run_work_s = self.first_run_work_s or run.work_s
+        self.max_work_s = max(self.max_work_s, run.work_s)
+        self.max_wall_s = max(self.max_wall_s, run.wall_s)
         self.last_run = run
 
     @classmethod
     def of(
-        cls, path: Path, where: RunTarget, seeds: Sequence[int], *, named: bool = False, shard: Shard = WHOLE
+        cls, path: Path, where: RunTarget, seeds: Sequence[int], *, named: bool = False, shard: Shard = UNSHARDED
     ) -> Self:
         """Begin with a campaign's file.  No seeds are left if the campaign cannot run.  Raises BadInput."""
         campaign = read_campaign(path)
@@ -194,13 +194,13 @@ class Work:
     """The failures that wait to be shrunk.  They go before new seeds, so that failures do not pile up."""
     project: Project | None = None
     """The project whose corpus has the accepted bugs.  The default is that of the current directory."""
-    shard: Shard = WHOLE
+    shard: Shard = UNSHARDED
     first_seed: int = 0
     """These two are for a `RunList`, which does not use the campaigns' own seeds."""
-    endless: ClassVar[bool] = False
+    is_open_ended: ClassVar[bool] = False
     """Endless work outlives every error of a job, and `take` counts its runs in the store."""
 
-    def choose(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
+    def choose_campaign(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
         """Return the campaign whose seeds come next.  `campaigns` are those that may begin a batch now."""
         return campaigns[0]
 
@@ -210,7 +210,7 @@ class Work:
     def queue_shrinks(self, *, has_new_runs: bool, workers: int) -> None:
         """Add the shrinks that may begin now to `shrinks`.  `has_new_runs` is false when no further batch can begin."""
 
-    def take(self, progress: CampaignProgress, run: SeedResult) -> None:
+    def record_run(self, progress: CampaignProgress, run: SeedResult) -> None:
         """Keep of a run what the command will print."""
         result = progress.result
         if run.lacking:

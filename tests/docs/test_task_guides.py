@@ -35,15 +35,17 @@ def follow(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captu
 
     To be quick, a timed sweep ends after the short runs of the claims, and the wait for lost writes is short.
     """
-    take = timed_sweep._NewSeeds.take
+    take = timed_sweep._TimedSweepWork.record_run
 
-    def take_until_the_opening_ends(work: timed_sweep._NewSeeds, progress: CampaignProgress, run: SeedResult) -> None:
+    def take_until_the_opening_ends(
+        work: timed_sweep._TimedSweepWork, progress: CampaignProgress, run: SeedResult
+    ) -> None:
         take(work, progress, run)
         if opening_has_ended(work.campaigns):
             for campaign in work.campaigns:
                 campaign.seeds_left = 0
 
-    monkeypatch.setattr(timed_sweep._NewSeeds, "take", take_until_the_opening_ends)
+    monkeypatch.setattr(timed_sweep._TimedSweepWork, "record_run", take_until_the_opening_ends)
     monkeypatch.setattr(long_wait, "EVENTS", 5000)
     monkeypatch.chdir(tmp_path)
     assert main(["init", "--template", "asyncio"]) == 0

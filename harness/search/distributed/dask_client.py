@@ -39,9 +39,9 @@ from harness.search.distributed.project_files import project_files
 from harness.search.distributed.project_transfer import pack_project
 from harness.search.distributed.run_transfer import request_for, unpack
 from harness.search.distributed.trial_run import Trial
-from harness.search.loops.machines import CampaignOn, Machine
+from harness.search.loops.machines import CampaignKey, Machine
 from harness.search.loops.workers import CONNECT_S, Processes, dask_cluster
-from harness.search.summary.coverage import some_of
+from harness.search.summary.coverage import abbreviate_names
 from harness.search.work import Work
 from harness.support.errors import BadInput
 from harness.support.output import say
@@ -120,7 +120,7 @@ class DaskWorkers:
         with suppress(TimeoutError):
             self._in_event_loop(self._leave()).result(CONNECT_S)
 
-    def look(self) -> Sequence[Machine]:
+    def poll(self) -> Sequence[Machine]:
         for machine in self._machines.values():
             machine.workers = []
         for worker in list(self._workers.values()):
@@ -138,14 +138,14 @@ class DaskWorkers:
                 machine.room.note(reading)
         return machines
 
-    def obstacle(self, key: CampaignOn) -> str | None:
+    def obstacle(self, key: CampaignKey) -> str | None:
         """Return why no worker can run the campaign.  None if one can, or if a worker has not answered yet."""
         workers = [worker for worker in list(self._workers.values()) if not worker.is_refused and not worker.is_gone]
-        if not workers or any(worker.abilities is None or worker.can(key) for worker in workers):
+        if not workers or any(worker.abilities is None or worker.can_run(key) for worker in workers):
             return None
         return min((worker.abilities.reasons[key] for worker in workers if worker.abilities), key=len)
 
-    def avoid(self, error: BadInput, key: CampaignOn) -> bool:
+    def avoid(self, error: BadInput, key: CampaignKey) -> bool:
         """Send no more runs of the campaign to the worker that raised `error`, if another can run it.  Say whether."""
         worker = self._failed_on.pop(error, None)
         if worker is None or worker.abilities is None or not self._others_can(key, worker):
@@ -223,8 +223,8 @@ class DaskWorkers:
             self._changed.clear()
             await self._changed.wait()
 
-    def _others_can(self, key: CampaignOn, worker: DaskWorker) -> bool:
-        return any(other is not worker and other.can(key) for other in list(self._workers.values()))
+    def _others_can(self, key: CampaignKey, worker: DaskWorker) -> bool:
+        return any(other is not worker and other.can_run(key) for other in list(self._workers.values()))
 
     async def _run_on(self, worker: DaskWorker, call: partial[Any]) -> Any:
         """The caller has counted the job for `worker`."""
@@ -427,7 +427,9 @@ def dask_workers(work: Work) -> Iterator[DaskWorkers]:
         setup = setup_for(work)
         if withheld := setup.project.withheld:
             kinds = "look like secrets or name folders of this machine"
-            say(f"these variables {kinds}, so the workers keep their own: {some_of(withheld)}", file=sys.stderr)
+            say(
+                f"these variables {kinds}, so the workers keep their own: {abbreviate_names(withheld)}", file=sys.stderr
+            )
         workers = DaskWorkers(cluster.client, work, setup.encoded(), trial)
         try:
             workers.wait_for_first_worker()

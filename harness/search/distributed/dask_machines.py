@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from harness.search.distributed.dask_worker import Abilities
-from harness.search.loops.machines import CampaignOn
+from harness.search.loops.machines import CampaignKey
 from harness.workers.room import Reading, Room, read_machine
 
 
@@ -41,7 +41,7 @@ class DaskWorker:
     def is_ready(self) -> bool:
         return self.abilities is not None and not self.is_refused and not self.is_gone
 
-    def can(self, key: CampaignOn) -> bool:
+    def can_run(self, key: CampaignKey) -> bool:
         return self.abilities is not None and self.is_ready and not self.abilities.reasons[key]
 
 
@@ -56,18 +56,20 @@ class DaskMachine:
     is_measuring: bool = False
     _futures: dict[DaskWorker, list[Future[Any]]] = field(default_factory=dict)
 
-    def can(self, key: CampaignOn) -> bool:
+    def can_run(self, key: CampaignKey) -> bool:
         return bool(self._idle(key))
 
-    def submit(self, key: CampaignOn, call: Callable[..., Any]) -> Future[Any]:
+    def submit(self, key: CampaignKey, call: Callable[..., Any]) -> Future[Any]:
         assert isinstance(call, partial)
         worker = next(iter(self._idle(key)), self.workers[0])  # it may have gone a moment ago, and the job then fails
         future = self.begin(worker, call)
         self._futures[worker] = [*self._running(worker), future]
         return future
 
-    def _idle(self, key: CampaignOn) -> list[DaskWorker]:
-        return [worker for worker in self.workers if worker.can(key) and len(self._running(worker)) < worker.threads]
+    def _idle(self, key: CampaignKey) -> list[DaskWorker]:
+        return [
+            worker for worker in self.workers if worker.can_run(key) and len(self._running(worker)) < worker.threads
+        ]
 
     def _running(self, worker: DaskWorker) -> list[Future[Any]]:
         return [future for future in self._futures.get(worker, ()) if not future.done()]

@@ -35,7 +35,7 @@ from harness.search.distributed.project_transfer import Mirror, SentProject
 from harness.search.distributed.run_transfer import Parcel, Request, pack_answer, unpack_runs
 from harness.search.distributed.tested_code import Digests
 from harness.search.distributed.trial_run import platform_here
-from harness.search.loops.machines import CampaignOn
+from harness.search.loops.machines import CampaignKey
 from harness.subjects.compose import build_record
 from harness.subjects.subject import Subject, read_subject
 from harness.support.ending import end_as_interrupted, end_with_parent
@@ -58,7 +58,7 @@ class Setup(NamedTuple):
 class Abilities(NamedTuple):
     """What a worker can do: why it cannot run each campaign ("" if it can), and the kinds of faults by backend."""
 
-    reasons: dict[CampaignOn, str]
+    reasons: dict[CampaignKey, str]
     faults: dict[str, Support]
     machine: str = ""
     """Workers on one machine have the same, also in containers."""

@@ -101,7 +101,7 @@ def _call_for(campaigns: Sequence[CampaignProgress]) -> partial[Any] | None:
     runnable = [progress for progress in campaigns if not progress.result.lacking]
     if not runnable or not all(has_virtual_time(progress.where.backend) for progress in runnable):
         return None
-    first = min(runnable, key=lambda progress: not progress.opens)
+    first = min(runnable, key=lambda progress: not progress.in_opening)
     return partial(
         run_batch,
         campaign=first.campaign,

@@ -35,7 +35,7 @@ from harness.search.known_bugs.corpus import (
 )
 from harness.search.known_bugs.known_bug import BEFORE_SHRINKING, Entry
 from harness.search.known_bugs.retest import Retest
-from harness.search.seeds.seed import seed_result
+from harness.search.seeds.result_builder import seed_result
 from harness.search.summary.coverage import Coverage
 from harness.shrink.smallest import SMALLEST, UNFINISHED, stored_lines
 from harness.subjects.claims import claims_of

@@ -59,7 +59,7 @@ class ClusterLoop(Loop):
         if self._machines is None:
             self._machines = workers if isinstance(workers, DaskWorkers) else ThisMachine(workers, self._work.jobs)
         # The emptiest machine comes first, so it is the one that drains for a run that must be alone.
-        emptiest_first = sorted(self._machines.look(), key=lambda machine: len(machine.room.slots))
+        emptiest_first = sorted(self._machines.poll(), key=lambda machine: len(machine.room.slots))
         if isinstance(self._machines, DaskWorkers):
             self._skip_impossible(self._machines)
         unassigned = list(self._batches)
@@ -67,12 +67,12 @@ class ClusterLoop(Loop):
             self._begin_shrinks(machine)
             is_draining = self._begin_waiting_batches(machine, unassigned)
             self._begin_new_batches(machine, left_s, is_draining=is_draining)
-        return not self._batches and not self._work.shrinks and not self._may_begin_batch(left_s)
+        return not self._batches and not self._work.shrinks and not self._eligible_campaigns(left_s)
 
     def _begin_shrinks(self, machine: Machine) -> None:
         """A shrink has no nodes.  It takes a slot all the same, because it is a neighbour of the runs."""
         shrinks = self._work.shrinks
-        while shrinks and machine.can(shrinks[0].progress.key) and machine.room.admits(slot := ClusterSlot()):
+        while shrinks and machine.can_run(shrinks[0].progress.key) and machine.room.admits(slot := ClusterSlot()):
             job = shrinks.popleft()
             self._enter(machine.submit(job.progress.key, job.call), shrinks, job, machine.room, slot)
 
@@ -103,7 +103,7 @@ class ClusterLoop(Loop):
         That job leaves `unassigned`, too, so that no second machine drains for it.
         """
         for job in list(unassigned):
-            if not machine.can(job.progress.key):
+            if not machine.can_run(job.progress.key):
                 continue
             unassigned.remove(job)
             slot = self._slot_for(job.progress, alone=bool(job.earlier))
@@ -114,8 +114,8 @@ class ClusterLoop(Loop):
         return False
 
     def _begin_new_batches(self, machine: Machine, left_s: float, *, is_draining: bool) -> None:
-        while campaigns := [progress for progress in self._may_begin_batch(left_s) if machine.can(progress.key)]:
-            progress = self._work.choose(campaigns)
+        while campaigns := [progress for progress in self._eligible_campaigns(left_s) if machine.can_run(progress.key)]:
+            progress = self._work.choose_campaign(campaigns)
             slot = self._slot_for(progress)
             if not machine.room.admits(slot):
                 return
@@ -128,7 +128,7 @@ class ClusterLoop(Loop):
     def _slot_for(self, progress: CampaignProgress, *, alone: bool = False) -> ClusterSlot:
         size = self._size_of(progress)
         return ClusterSlot(
-            size.nodes, expected_s=progress.longest_s or size.seconds, alone=alone or size.judges_latency
+            size.nodes, expected_s=progress.max_work_s or size.seconds, alone=alone or size.judges_latency
         )
 
     def _submit(self, machine: Machine, job: Job, slot: ClusterSlot) -> None:
@@ -137,7 +137,7 @@ class ClusterLoop(Loop):
     def _enter(self, future: Future[Any], queue: deque[Job], job: Job, room: Room, slot: ClusterSlot) -> None:
         room.enter(future, slot)
         self._places[future] = room, slot
-        self._totals.at_once = max(self._totals.at_once, room.most)
+        self._totals.max_clusters = max(self._totals.max_clusters, room.most)
         self._track(future, queue, job)
 
     def _returned(self, future: Future[Any], queue: deque[Job], job: Job) -> None:

@@ -110,7 +110,7 @@ class Loop:
         left_s = self._until.seconds
         unfinished = list(self._work.campaigns)
         with state_of("sweep") as show_progress:
-            while self._goes_on(workers, left_s):
+            while self._should_continue(workers, left_s):
                 if self._work.watch is not None:
                     self._work.watch()
                 must_wait_for_workers = not self._begin_jobs(workers, left_s)
@@ -138,7 +138,7 @@ class Loop:
     def _share_done(self, spent_s: float) -> float:
         return max(spent_s / self._until.seconds, self._totals.seeds / (self._all_seeds or 1))
 
-    def _goes_on(self, workers: Workers, left_s: float) -> bool:
+    def _should_continue(self, workers: Workers, left_s: float) -> bool:
         if workers.is_lost or self._has_hanging_batch():
             self._totals.why_abandoned = "the sweep could not go on"
             return False
@@ -210,17 +210,17 @@ class Loop:
         return size > 0
 
     def _has_new_runs(self, left_s: float) -> bool:
-        return bool(self._may_begin_batch(left_s))
+        return bool(self._eligible_campaigns(left_s))
 
-    def _may_begin_batch(self, left_s: float) -> list[CampaignProgress]:
+    def _eligible_campaigns(self, left_s: float) -> list[CampaignProgress]:
         campaigns = self._work.campaigns
         if self._until.runs < inf and sum(progress.seeds_begun for progress in campaigns) >= self._until.runs:
             return []
-        return [progress for progress in campaigns if progress.seeds_left and left_s > progress.margin_s]
+        return [progress for progress in campaigns if progress.seeds_left and left_s > progress.min_budget_s]
 
     def _new_batch(self, left_s: float) -> Job | None:
-        campaigns = self._may_begin_batch(left_s)
-        return self._next_batch(self._work.choose(campaigns), left_s) if campaigns else None
+        campaigns = self._eligible_campaigns(left_s)
+        return self._next_batch(self._work.choose_campaign(campaigns), left_s) if campaigns else None
 
     def _next_batch(self, progress: CampaignProgress, left_s: float) -> Job:
         """Take the campaign's next seeds, and charge it with an estimate of their work."""
@@ -235,7 +235,7 @@ class Loop:
         fit_into_time = min(BATCH_S, left_s) / max(result.wall_s / result.seeds, 0.001)
         share_of_one_worker = progress.seeds_left / self._jobs
         size = min(BATCH_MAX, fit_into_time, share_of_one_worker)
-        if work.endless and len(work.campaigns) > 1:
+        if work.is_open_ended and len(work.campaigns) > 1:
             # A batch at most doubles the campaign's seeds, so that campaigns take turns in a short sweep, too.
             size = min(size, progress.seeds_begun)
         return max(1, int(size))
@@ -249,16 +249,16 @@ class Loop:
             where=progress.where,
             store=work.store,
             keep_all=work.keep_all,
-            count=not work.endless,
+            count=not work.is_open_ended,
             stop_early=True,
             accepted=progress.accepted,
-            seems_deterministic=work.endless and self._agreements >= AGREEMENTS,
+            seems_deterministic=work.is_open_ended and self._agreements >= AGREEMENTS,
         )
         return Job(progress, seeds, call)
 
     def _track(self, future: Future[Any], queue: deque[Job], job: Job) -> None:
-        slowest_s = job.progress.slowest_s
-        too_slow_s = max(3 * GRACE_S, BATCH_S + SLOWER * slowest_s) if slowest_s else inf
+        max_wall_s = job.progress.max_wall_s
+        too_slow_s = max(3 * GRACE_S, BATCH_S + SLOWER * max_wall_s) if max_wall_s else inf
         hangs_at = time.monotonic() + min(too_slow_s, LATE_S)
         self.running[future] = RunningJob(queue, job._replace(hangs_at=hangs_at))
         if queue is self._batches:
@@ -277,7 +277,7 @@ class Loop:
             return
         # Any other error may be the subject's, and another try would hide it.
         if worker_has_died(future) and self._may_try_again(job):
-            self._totals.repeated += 1
+            self._totals.retried_batches += 1
             queue.append(job._replace(tries=job.tries + 1))
             return
         if isinstance(error, NotStarted) and is_batch and self._others_may_start(job.progress):
@@ -289,9 +289,9 @@ class Loop:
             if problem in self._reported_problems:  # the summary still names this campaign
                 return
             self._reported_problems.add(problem)
-        elif not self._work.endless:
+        elif not self._work.is_open_ended:
             raise error
-        if self._work.endless:
+        if self._work.is_open_ended:
             self._report_lost(job, error)
 
     def _may_try_again(self, job: Job) -> bool:
@@ -332,7 +332,7 @@ class Loop:
                 self._add_skipped(progress, run)
             else:
                 self._add_run(progress, run)
-            self._work.take(progress, run)
+            self._work.record_run(progress, run)
         last = runs[-1]
         is_failure = not last.as_expected and last.validity != "unknown"
         if self._is_refused_again(progress, runs):
@@ -386,7 +386,7 @@ class Loop:
         result.situations = {name: runs + (name in run.situations) for name, runs in result.situations.items()}
         self._ledger.unstored = self._ledger.unstored or run.unstored
         totals.virtual_s += run.virtual_s
-        if progress.walk is None:
+        if progress.partial_fault_seeds is None:
             totals.last_seed = max(totals.last_seed, run.seed)
         else:
             backend = progress.where.backend

@@ -9,22 +9,22 @@ from typing import Any, Protocol
 from harness.search.loops.workers import Workers
 from harness.workers.room import Room, read_machine
 
-CampaignOn = tuple[str, str]
+CampaignKey = tuple[str, str]
 """The name of a campaign, and a backend."""
 
 
 class Machine(Protocol):
     room: Room
 
-    def can(self, key: CampaignOn) -> bool:
+    def can_run(self, key: CampaignKey) -> bool:
         """Return whether this machine can run the campaign, and has an idle worker for it."""
 
-    def submit(self, key: CampaignOn, call: Callable[..., Any]) -> Future[Any]:
+    def submit(self, key: CampaignKey, call: Callable[..., Any]) -> Future[Any]:
         """Run `call`, which is a batch or a shrink of the campaign `key`."""
 
 
 class Machines(Protocol):
-    def look(self) -> Sequence[Machine]:
+    def poll(self) -> Sequence[Machine]:
         """Measure the machines that are there now, and return them."""
 
 
@@ -35,12 +35,12 @@ class ThisMachine:
         self.room = Room(fixed)
         self._workers = workers
 
-    def look(self) -> Sequence[Machine]:
+    def poll(self) -> Sequence[Machine]:
         self.room.note(read_machine())
         return [self]
 
-    def can(self, key: CampaignOn) -> bool:
+    def can_run(self, key: CampaignKey) -> bool:
         return True
 
-    def submit(self, key: CampaignOn, call: Callable[..., Any]) -> Future[Any]:
+    def submit(self, key: CampaignKey, call: Callable[..., Any]) -> Future[Any]:
         return self._workers.submit(call)

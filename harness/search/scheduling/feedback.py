@@ -42,8 +42,8 @@ class Scheduler:
         if operation_s is not None:
             self._size_loads(progress.where.backend, operation_s)
         for campaign in self.campaigns:
-            if campaign.walk is not None:
-                campaign.walk.learn(run.talking_roles)
+            if campaign.partial_fault_seeds is not None:
+                campaign.partial_fault_seeds.learn(run.talking_roles)
 
     def _note_missing_evidence(self) -> None:
         """A claim whose short run has failed needs no further seed of it."""
@@ -66,9 +66,9 @@ class Scheduler:
         for progress in filter(in_opening, self.campaigns):
             has_not_passed = progress.last_run is not None and not progress.last_run.as_expected
             has_faults = bool(progress.campaign.faults)
-            progress.owes_evidence = progress.campaign.name in owing and has_faults and not has_not_passed
+            progress.lacks_evidence = progress.campaign.name in owing and has_faults and not has_not_passed
             if lacks_nodes and progress.campaign.name in ledger.claims[FAILOVER].runs:
-                progress.owed_nodes = max(failover.nodes_away)
+                progress.failover_nodes = max(failover.nodes_away)
 
     def _pace_restarts(self, backend: str, restart_s: float) -> None:
         """Let later plans leave the nodes the time that a restart takes."""

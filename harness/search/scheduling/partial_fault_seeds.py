@@ -13,11 +13,11 @@ from faults.partial.cases import RolePair
 from faults.partial.runs import CaseList, are_met, list_of
 from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import Campaign
-from harness.search.scheduling.shard import WHOLE, Shard
+from harness.search.scheduling.shard import UNSHARDED, Shard
 
 
 @dataclass
-class ListWalk:
+class PartialFaultSeeds:
     """`talking` has the pairs of roles that the runs so far have seen talking, from the calm first run on."""
 
     campaign: str
@@ -30,7 +30,7 @@ class ListWalk:
     @classmethod
     def of(
         cls, campaign: Campaign, where: RunTarget, first_seed: int, *, resumed_at: int | None = None
-    ) -> ListWalk | None:
+    ) -> PartialFaultSeeds | None:
         """Begin with the first pass from `first_seed` on, or else at `resumed_at`.  Other campaigns get None."""
         if not campaign.walks_list:
             return None
@@ -41,18 +41,18 @@ class ListWalk:
         seed = first_seed + -first_seed % cases.length if resumed_at is None else resumed_at
         return cls(campaign.name, cases, seed, seed=seed)
 
-    def anew(self) -> ListWalk:
+    def anew(self) -> PartialFaultSeeds:
         return replace(self, talking=None, seed=self.first_seed)
 
     @property
-    def passes_ended(self) -> int:
+    def completed_passes(self) -> int:
         return (self.seed - self.first_seed) // self.cases.length
 
     def learn(self, talking: Collection[RolePair] | None) -> None:
         if talking:  # if no roles talk at all, no seed would be left
             self.talking = frozenset(talking).union(self.talking or ())
 
-    def seeds(self, shard: Shard = WHOLE, without: Collection[int] = ()) -> Iterator[int]:
+    def seeds(self, shard: Shard = UNSHARDED, without: Collection[int] = ()) -> Iterator[int]:
         """Yield the seeds whose faults have something to hit.  Shards take them in turn, and not in blocks."""
         passed_over = 0
         for seed in count(self.first_seed):

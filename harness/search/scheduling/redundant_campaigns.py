@@ -22,7 +22,7 @@ COVERED_BY = {
 }
 
 
-def without_covered(paths: Iterable[Path], backend: str) -> list[Path]:
+def without_redundant(paths: Iterable[Path], backend: str) -> list[Path]:
     names = list(LISTED)
     if has_virtual_time(backend):
         names += [name for covered in COVERED_BY.values() for name in covered]

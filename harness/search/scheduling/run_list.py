@@ -99,7 +99,7 @@ class RunList:
     def _possible_campaigns(self) -> list[CampaignProgress]:
         """A large campaign waits until the sweep has done the work of its margin, so that a short sweep stays short."""
         work_s = sum(campaign.spent_s for campaign in self._original)
-        return [campaign for campaign in self._original if campaign.seeds_left and work_s >= campaign.margin_s]
+        return [campaign for campaign in self._original if campaign.seeds_left and work_s >= campaign.min_budget_s]
 
     def _must_see_a_sample(self, chosen: CampaignProgress | None) -> bool:
         if not self._unseen:
@@ -151,8 +151,10 @@ class RunList:
 
 
 def _copy_of(campaign: CampaignProgress, first_seed: int) -> CampaignProgress:
-    walk = campaign.walk and campaign.walk.anew()
-    return replace(campaign, seeds=walk.seeds() if walk else count(first_seed), failed_starts=[], walk=walk)
+    walk = campaign.partial_fault_seeds and campaign.partial_fault_seeds.anew()
+    return replace(
+        campaign, seeds=walk.seeds() if walk else count(first_seed), failed_starts=[], partial_fault_seeds=walk
+    )
 
 
 def _is_sample_next(campaign: CampaignProgress) -> bool:

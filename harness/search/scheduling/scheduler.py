@@ -51,7 +51,7 @@ from faults.kinds.twins import TwinsSpec
 from harness.backends.registry import has_virtual_time
 from harness.fit.cluster.pace import expected_load_s, time_factor
 from harness.fit.cluster.role_rotation import rotates_roles
-from harness.search.scheduling.partial_fault_seeds import ListWalk
+from harness.search.scheduling.partial_fault_seeds import PartialFaultSeeds
 from harness.search.scheduling.time_shares import due_class, has_fixed_share
 from harness.search.work import CampaignProgress
 from harness.subjects.claims import COMMON_RUNS, START_RUN
@@ -146,7 +146,7 @@ def _owes_an_outage(progress: CampaignProgress) -> bool:
 
 
 def in_opening(progress: CampaignProgress) -> bool:
-    return progress.opens
+    return progress.in_opening
 
 
 def awaits_opening_run(progress: CampaignProgress) -> bool:
@@ -164,8 +164,8 @@ def opening_has_ended(campaigns: Sequence[CampaignProgress]) -> bool:
 def _awaits_a_run(progress: CampaignProgress) -> bool:
     if _has_not_begun(progress):
         return True
-    seeds_max = OPENING_SEEDS * max(1, progress.owed_nodes)
-    return progress.owes_evidence and not progress.batches_running and progress.seeds_begun < seeds_max
+    seeds_max = OPENING_SEEDS * max(1, progress.failover_nodes)
+    return progress.lacks_evidence and not progress.batches_running and progress.seeds_begun < seeds_max
 
 
 def _more_seeds(progress: CampaignProgress) -> MoreSeeds:
@@ -289,7 +289,7 @@ def _share_of_swarms(others: Sequence[CampaignProgress]) -> float:
 
 def _spent_after_opening_s(progress: CampaignProgress) -> float:
     if in_opening(progress):
-        return max(0.0, progress.spent_s - progress.first_run_s)
+        return max(0.0, progress.spent_s - progress.first_run_work_s)
     return progress.spent_s
 
 
@@ -307,7 +307,7 @@ def _next_of_side(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
     if not_begun:
         return min(not_begun, key=_rank_for_first_run)
     # The next run counts, too.  So a campaign with long runs waits until the others have had as much as it then will.
-    return min(campaigns, key=lambda progress: (progress.spent_s + progress.longest_s) / _weight(progress))
+    return min(campaigns, key=lambda progress: (progress.spent_s + progress.max_work_s) / _weight(progress))
 
 
 def _weight(progress: CampaignProgress) -> float:
@@ -315,8 +315,8 @@ def _weight(progress: CampaignProgress) -> float:
     campaign, subject, kind = progress.campaign, progress.where.subject, progress.where.subject.kind
     if not (campaign.is_swarm and campaign.is_bundled):
         return 1.0
-    if progress.walk is not None:
-        return _weight_of_list(progress.walk, subject)
+    if progress.partial_fault_seeds is not None:
+        return _weight_of_list(progress.partial_fault_seeds, subject)
     if campaign.fit.only == "single-node":
         return NARROW_WEIGHT
     specs = {type(spec) for spec in campaign.faults}
@@ -335,11 +335,11 @@ def _weight(progress: CampaignProgress) -> float:
     return NARROW_WEIGHT if specs & {AmbushSpec, LagSpec} else 1.0
 
 
-def _weight_of_list(walk: ListWalk, subject: Subject) -> float:
+def _weight_of_list(walk: PartialFaultSeeds, subject: Subject) -> float:
     weight = LIST_WEIGHT_WITH_ROLES if len(subject.layout) > 1 else LIST_WEIGHT
     if not subject.kind.in_python or subject.kind.budgets:
         weight *= LIST_SHARE_OF_SERVERS
-    return weight * LATER_PASSES_SHARE if walk.passes_ended else weight
+    return weight * LATER_PASSES_SHARE if walk.completed_passes else weight
 
 
 def _rank_for_first_run(progress: CampaignProgress) -> tuple[int, bool, bool, float, float]:
@@ -364,8 +364,8 @@ def _expected_s(progress: CampaignProgress, opening: Sequence[CampaignProgress])
     backend = progress.where.backend
     ended = [other for other in opening if other.last_run is not None and other.where.backend == backend]
     if has_virtual_time(backend):
-        return mean(other.slowest_s for other in ended) if ended else 1.0
+        return mean(other.max_wall_s for other in ended) if ended else 1.0
     if not ended:
         return cost(progress) + START_AND_STOP_S
-    start_and_stop_s = mean(max(0.0, other.first_run_s - cost(other)) for other in ended)
+    start_and_stop_s = mean(max(0.0, other.first_run_work_s - cost(other)) for other in ended)
     return cost(progress) + start_and_stop_s

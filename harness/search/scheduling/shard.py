@@ -48,4 +48,4 @@ class Shard(NamedTuple):
         return len(range(self.number - 1, runs, self.of))
 
 
-WHOLE = Shard()
+UNSHARDED = Shard()

@@ -39,7 +39,7 @@ def due_class(campaigns: Sequence[CampaignProgress]) -> CampaignProgress | None:
     ended = [progress for progress in campaigns if progress.last_run is not None]
     if not ended:
         return None
-    short_run_s = median(progress.first_run_s for progress in ended)
+    short_run_s = median(progress.first_run_work_s for progress in ended)
     all_s = sum(progress.spent_s for progress in ended)
     for progress in filter(has_fixed_share, campaigns):
         share, short_runs = CLASSES[progress.campaign.name]

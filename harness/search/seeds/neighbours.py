@@ -21,7 +21,7 @@ EXCUSED_SHARE = 0.5
 """A run that passed is in doubt from this share on.  Alone, it might have shown that the subject fills the machine."""
 
 
-def needs_try_alone(outcome: Result) -> bool:
+def needs_retry_alone(outcome: Result) -> bool:
     """Return whether the verdict may be the work of neighbours, if the run had any."""
     if outcome.as_expected:
         return not outcome.plan.may_fill_machine and _crowded_share(outcome, since=0) >= EXCUSED_SHARE

@@ -14,28 +14,15 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from checkers.cost.traffic import PEER_MESSAGES
-from checkers.exposure.ignored_keys import ignored_keys_notes
-from checkers.exposure.snapshots import snapshot_was_sent
-from checkers.exposure.spared_files import spared_files
-from checkers.history import FaultEvent, History
-from checkers.service.assertions import sometimes_of
-from checkers.verdict import Verdict
-from checkers.words import clip
+from checkers.history import History
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.forked.proxy import processor_time
-from harness.backends.support import kind_named
-from harness.explain.maelstrom_words import anomaly_text
-from harness.explain.program_log import exceptions_of, traceback_lines
-from harness.explain.render import causes, failing_anomalies, fitted_lines, outcome_line, verdict_lines
-from harness.explain.schedule import targets
-from harness.explain.summary import hits_on_subject, summary_lines
-from harness.explain.untested import untested, untested_actions
+from harness.explain.summary import hits_on_subject
 from harness.fit.availability import single_node
 from harness.fit.availability.service_stops import why_service_may_stop
 from harness.fit.cluster.pace import slower_round_s
 from harness.fit.draws import size
-from harness.fit.fit import RunTarget, fault_kinds, plan_for
+from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.actions import count_actions
 from harness.outcome.attacks import attacks_in
@@ -49,10 +36,7 @@ from harness.outcome.evidence import (
     node_away,
     tested_claims,
 )
-from harness.outcome.extent import extent_of
-from harness.outcome.listed import talking_roles, tally_of
-from harness.outcome.oddities import oddities_of
-from harness.outcome.protocols import protocol_use_of
+from harness.outcome.listed import tally_of
 from harness.outcome.rules import Attempt, lacks_only_answers, rule_for
 from harness.outcome.seed_result import SeedResult as SeedResult
 from harness.outcome.seed_result import Try as Try
@@ -61,11 +45,8 @@ from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
 from harness.run.execution import TRIES, Result, execute, retry_reason, store_outcome, until_decided
 from harness.run.extra_runs.determinism import RARE_SAMPLE, SAMPLE
-from harness.run.faults.nemesis import PLANNED_FAULT_KEY
 from harness.run.records.counted_work import WorkMeter
 from harness.run.records.header import subject_entry
-from harness.run.records.latencies import encoded_latencies
-from harness.run.records.measured import load_figures, main_figures, transport_of, unmet_checks
 from harness.run.records.store import (
     Counted,
     Retried,
@@ -73,15 +54,13 @@ from harness.run.records.store import (
     count_run,
     remove_run,
 )
-from harness.search.failures.signature import crash_places, symptoms_of
+from harness.search.failures.signature import symptoms_of
 from harness.search.failures.stored_failures import settle
 from harness.search.known_bugs.accepted import AcceptedBugs, Judgement
-from harness.search.seeds.neighbours import needs_try_alone
-from harness.search.seeds.restarts import restart_time
+from harness.search.seeds.neighbours import needs_retry_alone
+from harness.search.seeds.result_builder import anomaly_sentence, restart_time, seed_result
 from harness.search.seeds.skipped_runs import mark_skipped
-from harness.search.seeds.unfinished import keep_interrupted
-from harness.shrink.smallest import MESSAGE_SHOWN
-from harness.shrink.target import leading_anomaly
+from harness.search.seeds.unfinished import store_interrupted_run
 from harness.subjects.claims import claims_of
 from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
 from harness.workers.pool import tell_past_heal
@@ -174,7 +153,7 @@ def run_seed(
     unstored = tries.unstored
     if count and store is not None and result.as_expected and result.kept is None:
         unstored = unstored or count_result(store, campaign.name, where, result)
-    return replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
+    return replace(result, unstored=unstored, in_doubt=shared and needs_retry_alone(outcome), retry=retry)
 
 
 def _compare_with_accepted(outcome: Result, where: RunTarget, accepted: AcceptedBugs | None) -> tuple[Judgement, float]:
@@ -195,7 +174,9 @@ def _as_judged(result: SeedResult, judgement: Judgement, outcome: Result) -> See
     anomalies = [name for name in dict.fromkeys(s.anomaly for s in judgement.symptoms) if name in result.anomalies]
     if not anomalies:
         return result
-    return replace(result, anomalies=anomalies, main_anomaly=anomalies[0], sentence=_sentence(outcome, anomalies[0]))
+    return replace(
+        result, anomalies=anomalies, main_anomaly=anomalies[0], sentence=anomaly_sentence(outcome, anomalies[0])
+    )
 
 
 def _advice_on_pace(attempt: Attempt) -> str:
@@ -314,7 +295,9 @@ def _execute_or_clear_up(
         if store is not None:
             history = histories[-1] if histories else None
             wall_s = time.monotonic() - started
-            keep_interrupted(store, plan, history, run=path, wall_s=wall_s, virtual=has_virtual_time(where.backend))
+            store_interrupted_run(
+                store, plan, history, run=path, wall_s=wall_s, virtual=has_virtual_time(where.backend)
+            )
         raise
 
 
@@ -382,97 +365,3 @@ def count_result(store: Path, campaign: str, where: RunTarget, result: SeedResul
         trace_hash=result.trace_hash,
     )
     return count_run(store, run)
-
-
-def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResult:
-    verdict = outcome.verdict
-    anomalies = failing_anomalies(verdict)
-    hits = hits_on_subject(verdict)
-    effective_kinds = {kind for fault, kinds in _kinds(outcome).items() if hits.get(fault) for kind in kinds}
-    in_this_run = f", in {outcome.plan.campaign} seed {outcome.plan.seed}"
-    lines: list[str] = []
-    summary: list[str] = []
-    if not outcome.as_expected:
-        lines = _explain(outcome, [*fitted_lines(outcome.plan.fitted), *verdict_lines(verdict)], kept)
-        summary = _explain(outcome, summary_lines(outcome.history, verdict), kept)
-    main_anomaly = next(iter(targets(anomalies, verdict)), "")
-    return SeedResult(
-        seed=outcome.plan.seed,
-        validity=verdict.validity,
-        as_expected=outcome.as_expected,
-        anomalies=anomalies,
-        main_anomaly=main_anomaly,
-        sentence=_sentence(outcome, main_anomaly),
-        has_crash_place=bool(crash_places(verdict)),
-        virtual_s=outcome.virtual_s,
-        wall_s=outcome.wall_s,
-        work_s=outcome.work_s,
-        trace_hash=outcome.trace_hash,
-        lines=lines,
-        summary=summary,
-        kept=kept,
-        faults=(sum(count > 0 for count in hits.values()), len(hits)),
-        figures=main_figures(verdict) | load_figures(outcome.evidence),
-        latencies=encoded_latencies(outcome.evidence),
-        unmet=unmet_checks(verdict, outcome.plan.expect),
-        transport=transport_of(outcome.plan, outcome.history.header.backend, outcome.history.header.subject),
-        situations=_situations(verdict),
-        kinds=sorted(effective_kinds),
-        kinds_planned=sorted({kind for kinds in _kinds(outcome).values() for kind in kinds}),
-        fitted=outcome.plan.fitted,
-        retried=tries,
-        causes=causes(verdict),
-        untested=untested(verdict),
-        untested_actions=untested_actions(verdict),
-        sometimes=sometimes_of(verdict),
-        peer_messages=_peer_messages(verdict),
-        oddities=oddities_of(outcome.evidence, verdict),
-        protocols=protocol_use_of(outcome.evidence, has_verdict=verdict.validity != "unknown"),
-        spared_files=spared_files(outcome.evidence),
-        ignored_keys=ignored_keys_notes(outcome.history.header),
-        snapshot_sent=snapshot_was_sent(outcome.evidence),
-        refusal=_refusal(outcome),
-        extent=extent_of(outcome.evidence),
-        talking_roles=talking_roles(outcome.plan, outcome.evidence),
-        was_repeated=any(not event.data["difference"] for event in outcome.evidence.told("repeated")),
-        exceptions={found.cause: traceback_lines(found, run=in_this_run) for found in exceptions_of(outcome.history)},
-    )
-
-
-def _sentence(outcome: Result, name: str) -> str:
-    anomaly = leading_anomaly(outcome.verdict, name) if name else None
-    return clip(anomaly_text(outcome.history.header, anomaly.message), MESSAGE_SHOWN) if anomaly else ""
-
-
-def _refusal(outcome: Result) -> str | None:
-    if outcome.verdict.validity != "unknown":
-        return None
-    failures = outcome.evidence.told("harness-failed")
-    return next((failure.data["error"] for failure in failures if failure.data.get("cannot_follow")), None)
-
-
-def _kinds(outcome: Result) -> dict[str, tuple[str, ...]]:
-    """Return the kinds of each fault that was carried out, also of those that another fault has injected."""
-    kinds = fault_kinds(outcome.plan)
-    for event in outcome.history.events:
-        if type(event) is not FaultEvent:
-            continue
-        if "skipped" in event.evidence:
-            kinds.pop(event.fault, None)
-        elif event.entry is not None and (outcome.plan.python_path or PLANNED_FAULT_KEY in event.evidence):
-            kinds[event.fault] = tuple(map(kind_named, str(event.evidence["needs"]).split(",")))
-    return kinds
-
-
-def _situations(verdict: Verdict) -> list[str]:
-    return [name for result in verdict.results for name in result.figures.get("situations", [])]
-
-
-def _peer_messages(verdict: Verdict) -> int | None:
-    counts = (result.figures[PEER_MESSAGES] for result in verdict.results if PEER_MESSAGES in result.figures)
-    return next(counts, None)
-
-
-def _explain(outcome: Result, verdict: list[str], kept: str | None) -> list[str]:
-    lines = [outcome_line(outcome), *verdict]
-    return [*lines, f"run: {kept}"] if kept else lines

@@ -71,7 +71,7 @@ class Reached(msgspec.Struct, frozen=True):
         return f"; at that pace the load takes {whole_load_s:.0f} s, so {local_backend()} may be faster"
 
 
-def keep_interrupted(
+def store_interrupted_run(
     store: Path, plan: Plan, history: History | None, *, run: Path | None, wall_s: float, virtual: bool
 ) -> None:
     """Keep what an interrupted run has logged.  `run` is its directory, if it has one."""
@@ -82,7 +82,7 @@ def keep_interrupted(
     _keep(store, reached, run, history)
 
 
-def keep_abandoned(store: Path, campaign: str, seeds: Iterable[int]) -> None:
+def clean_up_abandoned_runs(store: Path, campaign: str, seeds: Iterable[int]) -> None:
     """Clear up what killed workers have left of these seeds: keep the logs of a run, and remove half a search."""
     for seed in seeds:
         for run in list((store / safe_name(campaign)).glob(f"*Z-{seed}")):
@@ -119,7 +119,7 @@ def _write_history(history: History, path: Path) -> None:
             writer.append(event)
 
 
-def close_unfinished(store: Path, *, since: str) -> list[str]:
+def prune_unfinished_runs(store: Path, *, since: str) -> list[str]:
     """Remove all but KEPT_MAX unfinished runs.  Return a line about the longest of those after the stamp `since`."""
     newest_first = sorted((path.parent for path in store.glob(f"*/{FOLDER}/*/{REACHED}")), key=_name, reverse=True)
     new = {path: found for path in newest_first if path.name >= since and (found := _read(path)) is not None}

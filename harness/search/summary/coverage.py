@@ -206,7 +206,7 @@ class Coverage(msgspec.Struct):
             statements.append(Statement("actions not tested", f"{', '.join(actions)}: none succeeded"))
         statements += [Statement(topic, words) for topic, words in self.oddities.findings()]
         if not_started := self._skipped_by_reason().get(NOT_STARTED):
-            statements.append(Statement(NOT_STARTED, some_of(not_started)))
+            statements.append(Statement(NOT_STARTED, abbreviate_names(not_started)))
         if self._shows_skips:
             statements += self._skips()
         statements += map(Statement, never_satisfied(self.sometimes))
@@ -293,7 +293,7 @@ class Coverage(msgspec.Struct):
     def _skips(self) -> list[Statement]:
         by_reason = self._skipped_by_reason()
         by_reason.pop(NOT_STARTED, None)
-        return [Statement(f"skipped {some_of(names)}", reason) for reason, names in by_reason.items()]
+        return [Statement(f"skipped {abbreviate_names(names)}", reason) for reason, names in by_reason.items()]
 
     def _skipped_by_reason(self) -> dict[str, list[str]]:
         ran = {campaign for runs in self.runs.values() for campaign in runs}
@@ -355,12 +355,12 @@ def _fault_words(kinds: Iterable[str]) -> str:
     return ", ".join(FAULT_WORDS.get(kind, kind) for kind in sorted(kinds))
 
 
-def fold_by_reason(reasons: dict[str, str], *, but: Iterable[str] = ()) -> list[str]:
+def lines_by_reason(reasons: dict[str, str], *, but: Iterable[str] = ()) -> list[str]:
     """Return a line for each reason in `reasons`, with the first of its campaigns: "a, b, c, d and 2 more: reason"."""
-    return [f"{some_of(names)}: {reason}" for reason, names in _by_reason(reasons, but=set(but)).items()]
+    return [f"{abbreviate_names(names)}: {reason}" for reason, names in _by_reason(reasons, but=set(but)).items()]
 
 
-def some_of(names: list[str]) -> str:
+def abbreviate_names(names: list[str]) -> str:
     more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
     return f"{', '.join(names[:NAMES_SHOWN])}{more}"
 

@@ -10,7 +10,7 @@ from harness.fit.runnable.improvements import Improvement
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
 from harness.outcome.words import accepted_lines, claim_lines, reason_lines, result_line
-from harness.search.summary.coverage import Omission, some_of
+from harness.search.summary.coverage import Omission, abbreviate_names
 from harness.search.summary.results import NO_RUN_ENDED, SEEDS_SHOWN, SweepTotals, reached_line
 from harness.search.timed_sweep import for_option, runs_option
 from harness.shrink.smallest import knhk, knhk_program
@@ -37,7 +37,7 @@ def ending_lines(
         lines.append(f"the failed runs were not shown to be an accepted bug. If one of them is, add it with {accept}")
     lines += claim_lines(conclusion.claims)
     lines += [finding.line for finding in coverage.findings()]
-    if conclusion.result == "passed" and totals.needs_fault:
+    if conclusion.result == "passed" and totals.must_test_claims:
         lines.append(f"the most in one run: {totals.extent.words}")
     lines += problem_lines(totals)
     lines += shard_lines(totals.ledger)
@@ -80,9 +80,9 @@ def omissions(totals: SweepTotals) -> list[Omission]:
     found = omissions_of(totals.ledger)
     if totals.abandoned and not _shows_unfinished(totals):
         found.append(Omission(counted(len(totals.abandoned), "unfinished run"), _unfinished(totals)))
-    if totals.repeated:
-        line = f"batches retried, because their worker died: {totals.repeated}"
-        found.append(Omission(f"the seeds of {counted(totals.repeated, 'dead worker')}", [line], repeated=True))
+    if totals.retried_batches:
+        line = f"batches retried, because their worker died: {totals.retried_batches}"
+        found.append(Omission(f"the seeds of {counted(totals.retried_batches, 'dead worker')}", [line], repeated=True))
     return found
 
 
@@ -153,8 +153,8 @@ def _figures(totals: SweepTotals) -> Iterator[str]:
     yield totals.state()
     if totals.opening_ended_s is not None:
         yield f"the opening ended after {totals.opening_ended_s:.0f} s"
-    if totals.at_once > 1:
-        yield f"clusters at once on one machine: up to {totals.at_once}"
+    if totals.max_clusters > 1:
+        yield f"clusters at once on one machine: up to {totals.max_clusters}"
     if totals.situations:
         yield reached_line(totals.situations)
 
@@ -169,7 +169,7 @@ def _more_time(totals: SweepTotals) -> str:
         return ""
     more = "time" if totals.runs_asked is None else "runs"
     if totals.opening_left:
-        missing = some_of(list(totals.opening_left))
+        missing = abbreviate_names(list(totals.opening_left))
         return (
             f"give it more {more}, at least {totals.ledger.more_time}: the opening did not end, so {missing} had no run"
         )

@@ -124,8 +124,8 @@ class SweepTotals:
     failures: dict[str, tuple[str, str]] = field(default_factory=dict)
     unshrunk: list[str] = field(default_factory=list)
     coverage: Coverage = field(default_factory=Coverage)
-    repeated: int = 0
-    at_once: int = 0
+    retried_batches: int = 0
+    max_clusters: int = 0
     """The greatest number of real clusters that shared a machine."""
     kept: dict[str, str] = field(default_factory=dict)
     kept_whole: dict[str, str] = field(default_factory=dict)
@@ -222,7 +222,7 @@ class SweepTotals:
         return self.ledger.stopped
 
     @property
-    def needs_fault(self) -> bool:
+    def must_test_claims(self) -> bool:
         return self.ledger.must_test_claims
 
     @property

@@ -13,7 +13,7 @@ from harness.run.execution import execute
 from harness.run.records.header import header_for
 from harness.run.records.recorder import Recorder
 from harness.run.runner import Runner
-from harness.search.seeds.seed import seed_result
+from harness.search.seeds.result_builder import seed_result
 from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.smallest import find_smallest
 from tests.further_cases import nightly

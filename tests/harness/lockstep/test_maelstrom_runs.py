@@ -19,7 +19,7 @@ from harness.report.diagram import diagram
 from harness.report.messages import with_answers
 from harness.run.execution import execute
 from harness.run.records.store import read_messages
-from harness.search.seeds.seed import seed_result
+from harness.search.seeds.result_builder import seed_result
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_UNKNOWN, BadInput
 from harness.support.last_words import last_words

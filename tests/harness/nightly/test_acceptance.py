@@ -19,7 +19,7 @@ from harness.plan.stored_plan import read_plan
 from harness.report.nights import nights_until, sign
 from harness.run.records.store import HISTORY, PLAN, VERDICT
 from harness.search import timed_sweep
-from harness.search.seeds import seed
+from harness.search.seeds import result_builder
 from harness.search.summary.coverage import Coverage
 from harness.search.work import CampaignProgress
 from harness.support.errors import EXIT_BAD_INPUT
@@ -86,7 +86,7 @@ def test_valid_runs_are_stored_whole_and_the_night_says_why_they_had_no_containe
 
 
 def test_a_run_that_misses_the_specification_is_not_called_just_valid(nightly, monkeypatch):
-    monkeypatch.setattr(seed, "main_figures", lambda verdict: {"specification_exceeded_by": 436.0})
+    monkeypatch.setattr(result_builder, "main_figures", lambda verdict: {"specification_exceeded_by": 436.0})
     _, record, parts = nightly()
     assert parts[0].said.startswith("valid, but at 436 times") and not record.red
 
@@ -170,5 +170,5 @@ def test_the_sweep_of_real_nodes_does_not_open_with_the_acceptance_test_again():
     campaigns = [CampaignProgress(campaign, where, iter([0])) for campaign, where in real.campaigns]
     ledger = timed_sweep.ledger_before_runs(real)
     timed_sweep._choose_opening(campaigns, ledger, real)
-    opens = {progress.campaign.name: progress.opens for progress in campaigns}
+    opens = {progress.campaign.name: progress.in_opening for progress in campaigns}
     assert opens[acceptance.ACCEPTANCE] is False and acceptance.ACCEPTANCE in ledger.claims["tick budgets"].runs

@@ -10,7 +10,7 @@ from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.run.execution import execute
-from harness.search.seeds.seed import seed_result
+from harness.search.seeds.result_builder import seed_result
 from harness.search.summary.coverage import Coverage
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput

@@ -88,12 +88,12 @@ def test_a_lease_that_stands_in_for_a_register_changes_hands_often(tmp_path):
 )
 def test_a_sweep_holds_fencing_only_after_a_late_write(tmp_path, capsys, monkeypatch, store, lease_s, code, state):
     """The sweep ends with its opening, however long that takes."""
-    may_begin = Loop._may_begin_batch
+    may_begin = Loop._eligible_campaigns
 
     def only_in_the_opening(loop, left_s):
         return [] if opening_has_ended(loop._work.campaigns) else may_begin(loop, left_s)
 
-    monkeypatch.setattr(Loop, "_may_begin_batch", only_in_the_opening)
+    monkeypatch.setattr(Loop, "_eligible_campaigns", only_in_the_opening)
     source = Path(__file__).with_name("lease_server.py").read_text().replace("7000, 1.0", f"7000, {lease_s}")
     keys = f'durable = false\nmajority = false\noptions = {{ store = "{store}" }}'
     file = a_program(tmp_path, source, type="lease", toml=keys)

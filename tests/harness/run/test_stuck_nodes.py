@@ -12,7 +12,7 @@ from checkers.history import History, NodeEvent
 from harness.fit.fit import RunTarget, plan_for
 from harness.run.execution import execute, retry_reason
 from harness.run.records.recorder import Recorder
-from harness.search.seeds.neighbours import needs_try_alone
+from harness.search.seeds.neighbours import needs_retry_alone
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program
 
@@ -122,7 +122,7 @@ LACKS_THE_LAST = "self.node.number != 2 or written_at < 1 or writer == 2"
 def test_load_does_not_excuse_prompt_answers_that_never_change(tmp_path, busy, sees, read, checker):
     outcome = run(tmp_path, sees, read=read)
     assert anomalies(outcome.verdict, checker)
-    assert retry_reason(outcome) is None and not needs_try_alone(outcome)
+    assert retry_reason(outcome) is None and not needs_retry_alone(outcome)
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from checkers.compose import CHECKERS
 from harness.plan.bundled import bundled
 from harness.run.target import where_to
 from harness.search import all_campaigns
-from harness.search.scheduling.breadth_first import broadest_first, coverage_of
+from harness.search.all_campaigns import broadest_first, coverage_of
 from harness.search.work import CampaignProgress
 
 ROOT = Path(__file__).parents[3]

@@ -117,8 +117,10 @@ def test_a_run_that_hangs_is_abandoned_and_leaves_nothing(command, monkeypatch, 
 
 
 def test_a_failure_outlives_a_hang_in_its_batch_and_in_its_search(monkeypatch, capsys):
-    take = timed_sweep._NewSeeds.take
-    monkeypatch.setattr(timed_sweep._NewSeeds, "take", lambda *given: (take(*given), set_grace(monkeypatch, 0.5)))
+    take = timed_sweep._TimedSweepWork.record_run
+    monkeypatch.setattr(
+        timed_sweep._TimedSweepWork, "record_run", lambda *given: (take(*given), set_grace(monkeypatch, 0.5))
+    )
     monkeypatch.setattr("harness.search.work.islice", lambda seeds, size: range(2))
     monkeypatch.setattr(
         "harness.search.seeds.seed.run_seed", lambda *given, **more: (hangs if given[1] else run_seed)(*given, **more)

@@ -17,7 +17,7 @@ from harness.run.records.store import RETRIED, RunDirectory
 from harness.search.loops import loop
 from harness.search.search import search
 from harness.search.seeds import neighbours, seed
-from harness.search.seeds.neighbours import needs_try_alone
+from harness.search.seeds.neighbours import needs_retry_alone
 from harness.search.seeds.seed import SeedResult
 from harness.search.work import CampaignProgress, Until, Work
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
@@ -48,7 +48,7 @@ def outcome(book, share=0.0, *, own=False, verdict=None):
 )
 def test_only_lateness_is_in_doubt(answer, share, own, validity, again):
     result = outcome(served(*answer), share, own=own)
-    assert (result.verdict.validity, needs_try_alone(result)) == (validity, again)
+    assert (result.verdict.validity, needs_retry_alone(result)) == (validity, again)
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ def test_only_lateness_is_in_doubt(answer, share, own, validity, again):
 def test_a_safety_anomaly_stands_and_so_does_a_deadline_on_an_idle_machine(checkers, share, again, monkeypatch):
     monkeypatch.setattr(neighbours, "_is_lateness", lambda *_: True)
     verdict = Verdict("invalid", [CheckResult(name, "invalid", [Anomaly("some", "-", [])]) for name in checkers])
-    assert needs_try_alone(outcome(served("ok", None), share, verdict=verdict)) == again
+    assert needs_retry_alone(outcome(served("ok", None), share, verdict=verdict)) == again
 
 
 def test_tries_go_on_from_their_number():
@@ -101,7 +101,7 @@ def swept(tmp_path, monkeypatch):
 
 def test_a_late_run_is_tried_again_alone_and_counted(swept, tmp_path):
     result = swept("late")
-    assert (result.exit_code, result.seeds, result.at_once) == (EXIT_VALID, 5, 2)
+    assert (result.exit_code, result.seeds, result.max_clusters) == (EXIT_VALID, 5, 2)
     assert result.coverage.lines()[-1].startswith("retries: 1, because other runs")
     first, second = sorted(tmp_path.glob("tiny/*Z-0"))
     assert "neighbours" in (first / RETRIED).read_text() and not (second / RETRIED).exists()

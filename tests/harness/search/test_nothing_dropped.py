@@ -43,14 +43,14 @@ def sweep_with_a_long_ending(monkeypatch, ending_s):
         time.sleep(ending_s)
         return final_reads(observer)
 
-    def ends_the_grace(self, batch_workers, left_s, goes_on=loop.Loop._goes_on):
+    def ends_the_grace(self, batch_workers, left_s, goes_on=loop.Loop._should_continue):
         if past_heal(self, batch_workers):
             monkeypatch.setattr(loop, "GRACE_S", -1)
         return goes_on(self, batch_workers, left_s)
 
     monkeypatch.setattr(Observer, "final_reads", slowly)
     monkeypatch.setattr(loop, "GRACE_S", 60)
-    monkeypatch.setattr(loop.Loop, "_goes_on", ends_the_grace)
+    monkeypatch.setattr(loop.Loop, "_should_continue", ends_the_grace)
     return main(["sweep", "wrong.toml", "--for", "0.1s", "--jobs", "1", "--store", "store"])
 
 
@@ -95,9 +95,9 @@ def test_a_campaign_of_the_opening_gets_another_seed_if_its_nodes_did_not_start(
     monkeypatch.setattr(seed, "run_seed", stand_in)
     campaigns = [parse_campaign(TINY.replace("tiny", name) + "[fit]\nopening = true", source=name) for name in "abc"]
     work = Work(
-        [CampaignProgress(campaign, REAL, iter(range(9)), 9, opens=True) for campaign in campaigns], inline=True
+        [CampaignProgress(campaign, REAL, iter(range(9)), 9, in_opening=True) for campaign in campaigns], inline=True
     )
-    work.endless, work.totals.ledger.must_test_claims, work.choose = True, True, next_campaign
+    work.is_open_ended, work.totals.ledger.must_test_claims, work.choose_campaign = True, True, next_campaign
     list(search(work, Until(failure_ends="search")))
     assert tried[:4] == [("a", 0), ("b", 0), ("b", 1), ("c", 0)]
     assert work.totals.not_started == ["b seed 0: node 0 is not ready"] and not work.totals.lost

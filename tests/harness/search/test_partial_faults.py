@@ -19,7 +19,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.check import check_plan
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import execute
-from harness.search.scheduling.partial_fault_seeds import ListWalk
+from harness.search.scheduling.partial_fault_seeds import PartialFaultSeeds
 from harness.search.scheduling.scheduler import next_campaign
 from harness.search.scheduling.shard import Shard
 from harness.search.seeds.seed import run_seed
@@ -108,7 +108,7 @@ def test_a_run_shows_which_roles_talk(tmp_path):
 
 
 def test_a_walk_leaves_out_the_roles_that_do_not_talk(tmp_path):
-    walk = ListWalk.of(CAMPAIGN, shop(tmp_path), 0)
+    walk = PartialFaultSeeds.of(CAMPAIGN, shop(tmp_path), 0)
     assert list(islice(walk.seeds(), 20)) == list(range(20))
     talking = {("api", "database"), ("database", "worker")}
     walk.learn(talking)
@@ -118,9 +118,9 @@ def test_a_walk_leaves_out_the_roles_that_do_not_talk(tmp_path):
 
 def test_a_walk_begins_with_a_pass_unless_it_resumes_and_shards_take_turns():
     where = example("raft")
-    walk = ListWalk.of(CAMPAIGN, where, 1000)
+    walk = PartialFaultSeeds.of(CAMPAIGN, where, 1000)
     assert walk.first_seed % walk.cases.length == 0 and 1000 <= walk.first_seed < 1000 + walk.cases.length
-    assert next(ListWalk.of(CAMPAIGN, where, 1000, resumed_at=7).seeds()) == 7
+    assert next(PartialFaultSeeds.of(CAMPAIGN, where, 1000, resumed_at=7).seeds()) == 7
     of_shards = [seed for number in (1, 2, 3) for seed in islice(walk.seeds(Shard(number, 3)), 4)]
     assert sorted(of_shards) == list(range(walk.first_seed, walk.first_seed + 12))
 
@@ -138,7 +138,7 @@ def test_a_subject_with_roles_gives_the_list_most_of_the_swarms_time(tmp_path):
     def shares(where):
         campaigns = progress_of(["partial-faults", "swarm-ambush", "swarm-scenes", "swarm-consensus"], where)
         for progress in campaigns:
-            progress.walk = ListWalk.of(progress.campaign, where, 0)
+            progress.partial_fault_seeds = PartialFaultSeeds.of(progress.campaign, where, 0)
         for _ in range(100):
             end_a_run(next_campaign(campaigns), 1.0)
         return Counter({progress.name: progress.seeds_begun for progress in campaigns})

@@ -16,14 +16,14 @@ from harness.plan.reading import read_lines
 from harness.run.execution import execute
 from harness.run.records.store import COUNTED, Counted
 from harness.search.failures.triage import Shrunk
-from harness.search.scheduling.redundant_campaigns import without_covered
+from harness.search.scheduling.redundant_campaigns import without_redundant
 from harness.search.scheduling.scheduler import next_campaign, unfinished_opening
 from harness.search.scheduling.time_shares import CLASSES
 from harness.search.search import search
-from harness.search.seeds.restarts import restart_time
+from harness.search.seeds.result_builder import restart_time
 from harness.search.seeds.seed import SeedResult, run_seed
 from harness.search.summary.results import SweepTotals
-from harness.search.timed_sweep import _NewSeeds, for_option, opening_needs_s
+from harness.search.timed_sweep import _TimedSweepWork, estimate_opening_s, for_option
 from harness.search.work import CampaignProgress, Until
 from harness.subjects.claims import TABLE
 from harness.subjects.subject import read_subject
@@ -41,14 +41,14 @@ def example(name, backend="sim", **fields):
 
 def progress_of(names, where):
     campaigns = [read_campaign(bundled()[name]) for name in sorted(names)]
-    return [CampaignProgress(campaign, where, iter(()), opens=campaign.fit.opening) for campaign in campaigns]
+    return [CampaignProgress(campaign, where, iter(()), in_opening=campaign.fit.opening) for campaign in campaigns]
 
 
 def end_a_run(progress, seconds):
     progress.seeds_begun += 1
     progress.spent_s += seconds
-    progress.first_run_s = progress.first_run_s or seconds
-    progress.longest_s = max(progress.longest_s, seconds)
+    progress.first_run_work_s = progress.first_run_work_s or seconds
+    progress.max_work_s = max(progress.max_work_s, seconds)
     progress.last_run = SeedResult(0, "valid", True, [], 0.0, seconds, [])
 
 
@@ -72,7 +72,7 @@ def test_each_campaign_of_the_opening_runs_on_one_backend_before_any_runs_on_a_s
     names = ["opening-race", "opening-partition", "opening-twins"]
     campaigns = [one for backend in ("local", "docker") for one in progress_of(names, example("naive-gset", backend))]
     for progress in campaigns:
-        progress.opens = True
+        progress.in_opening = True
     order = turns(campaigns, 6)
     assert sorted(order[:3]) == sorted(order[3:]) == sorted(names)
 
@@ -90,7 +90,7 @@ def test_the_opening_of_a_lease_has_the_paused_holders_and_that_of_the_mesh_the_
 
 def test_a_short_run_gets_more_seeds_while_its_claim_has_no_evidence():
     partition, _ = campaigns = progress_of(["opening-partition", "swarm-consensus"], example("raft"))
-    partition.owes_evidence = True
+    partition.lacks_evidence = True
     assert turns(campaigns, 4) == [*["opening-partition"] * 3, "swarm-consensus"]
 
 
@@ -118,8 +118,8 @@ def test_each_class_of_cost_gets_its_share_and_a_short_sweep_has_no_long_run():
 
 def test_only_listed_campaigns_leave_real_nodes_and_no_covered_one_is_needed_for_a_claim():
     paths = list(bundled().values())
-    covered = {path.stem for path in set(paths).difference(without_covered(paths, "sim"))}
-    on_real_nodes = {path.stem for path in set(paths).difference(without_covered(paths, "local"))}
+    covered = {path.stem for path in set(paths).difference(without_redundant(paths, "sim"))}
+    on_real_nodes = {path.stem for path in set(paths).difference(without_redundant(paths, "local"))}
     assert "kills" in covered and on_real_nodes == {"bridge", "isolate-one", "one-way"} < covered
     assert not any(row.claim.is_tested_by(name) for row in TABLE for name in covered)
 
@@ -137,9 +137,9 @@ def test_nothing_is_shrunk_before_the_opening_has_ended(tmp_path, monkeypatch):
     monkeypatch.setattr("harness.search.seeds.seed.run_seed", partial(fails_at_first, steps))
     monkeypatch.setattr("harness.search.failures.triage.store_and_shrink", partial(shrinks, steps))
     campaigns = [
-        CampaignProgress(c.campaign, c.where, iter([0]), 1, opens=True) for c in progress_of(OPENING, RunTarget())
+        CampaignProgress(c.campaign, c.where, iter([0]), 1, in_opening=True) for c in progress_of(OPENING, RunTarget())
     ]
-    list(search(_NewSeeds(campaigns, store=tmp_path, triage=triage_in(tmp_path)), Until(60)))
+    list(search(_TimedSweepWork(campaigns, store=tmp_path, triage=triage_in(tmp_path)), Until(60)))
     assert steps.read_text().split() == [*["run"] * len(OPENING), "shrink"]
 
 
@@ -204,7 +204,7 @@ def test_an_unfinished_opening_names_what_is_untested_and_its_time():
     turns(campaigns, 1, seconds=10)  # 4 s of load, and 6 s to start and stop
     left = unfinished_opening(campaigns)
     assert left == {"opening-latency": 10, "opening-power-loss": 9.5}
-    assert for_option(opening_needs_s(SweepTotals(opening_left=left), 10)) == "--for 40s"
+    assert for_option(estimate_opening_s(SweepTotals(opening_left=left), 10)) == "--for 40s"
     turns(campaigns, 2)
     assert unfinished_opening(campaigns) == {}
 
@@ -272,7 +272,7 @@ def test_swarms_on_real_nodes_wait_for_the_time_of_a_restart_and_get_it(tmp_path
     halves, power_loss, swarm = campaigns = progress_of(["halves", "opening-power-loss", "swarm-consensus"], where)
     power_loss.seeds_begun = power_loss.batches_running = 1
     assert next_campaign(campaigns) is halves
-    _NewSeeds(campaigns, triage=triage_in(tmp_path)).take(
+    _TimedSweepWork(campaigns, triage=triage_in(tmp_path)).record_run(
         power_loss, SeedResult(0, "valid", True, [], 0.0, 9.0, [], restart_s=4.0)
     )
     assert (swarm.where.restart_s, halves.where.restart_s) == (4.0, 4.0)

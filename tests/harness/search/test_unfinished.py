@@ -79,8 +79,8 @@ def test_the_logs_of_killed_workers_are_kept_up_to_a_limit():
         run = RunDirectory.in_store(store, "tiny", seed).path
         (run / PLAN).touch()
         (run / "node.log").write_text(str(seed))
-    unfinished.keep_abandoned(store, "tiny", seeds)
-    [line] = unfinished.close_unfinished(store, since="")
+    unfinished.clean_up_abandoned_runs(store, "tiny", seeds)
+    [line] = unfinished.prune_unfinished_runs(store, since="")
     assert "was killed" in line
     assert [int((run / "node.log").read_text()) for run in kept()] == list(seeds[2:])
     assert [path.name for path in (store / "tiny").iterdir()] == ["unfinished"]

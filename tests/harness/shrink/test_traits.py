@@ -13,7 +13,7 @@ from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.run.records.store import RunDirectory, read_verdict
 from harness.search.recheck import judge
-from harness.search.seeds.neighbours import needs_try_alone
+from harness.search.seeds.neighbours import needs_retry_alone
 from harness.shrink.smallest import find_smallest
 from harness.shrink.target import Target
 from harness.subjects.subject import read_subject
@@ -85,9 +85,9 @@ def test_an_anomaly_that_needs_the_whole_run_comes_last(where):
 
 
 def test_only_an_anomaly_that_depends_on_time_is_tried_again_alone(where):
-    assert needs_try_alone(run_with(where, "slow"))
-    assert not needs_try_alone(run_with(where, "plain"))
-    assert not needs_try_alone(run_with(where, "slow", "plain"))
+    assert needs_retry_alone(run_with(where, "slow"))
+    assert not needs_retry_alone(run_with(where, "plain"))
+    assert not needs_retry_alone(run_with(where, "slow", "plain"))
 
 
 def test_a_smaller_plan_must_keep_the_cause_if_the_checker_has_causes(where):
