@@ -45,16 +45,16 @@ from harness.run.target import read_replay, where_to
 from harness.search.known_bugs.accepted import NO_COVER
 from harness.search.known_bugs.corpus import (
     CORPUS,
-    Entry,
+    CorpusEntry,
     accepted_bugs,
     caveat,
+    entry_name,
+    entry_target,
     is_entry,
     json_files,
-    name_of,
     read_entry,
     retest_entry,
     retest_lines,
-    where_of,
 )
 from harness.search.known_bugs.retest import Retest
 from harness.search.summary.coverage import Coverage
@@ -453,7 +453,7 @@ class CorpusItem(_Item):
         entry = read_entry(self.path)
         if self.config.getoption("--knhk-subject"):
             return where_to(entry.backend, where_of_options(self.config).subject.file)
-        return where_of(entry, self.path, project_of(self.config, self.path))
+        return entry_target(entry, self.path, project_of(self.config, self.path))
 
     def run(self) -> None:
         if not is_entry(self.path):
@@ -470,17 +470,17 @@ class CorpusItem(_Item):
             self._report_accepted(entry, result)
         elif explained := retest_lines(entry, result, store_of(self.config, self.path)):
             raise CampaignFailed(*explained)
-        for remark in filter(None, [result.about_nearby(), caveat(entry, where)]):
+        for remark in filter(None, [result.describe_nearby(), caveat(entry, where)]):
             self.user_properties.append(("knhk-caveat", plain(remark)))
             self.knhk_coverage = "{}"  # the summary takes only reports that have a coverage
 
-    def _report_accepted(self, entry: Entry, result: Retest) -> None:
+    def _report_accepted(self, entry: CorpusEntry, result: Retest) -> None:
         """An accepted bug is an expected failure, unless it is gone."""
         is_gone = result.state == "gone"
         runs = int(result.state == "shows")
-        covers = entry.cover.in_words() if runs else NO_COVER
+        covers = entry.cover.describe() if runs else NO_COVER
         accepted = AcceptedBug(bug=entry.bug, reason=entry.accepted, covers=covers, runs=runs, is_gone=is_gone)
-        self.knhk_ledger = msgspec.json.encode(Ledger(accepted={name_of(self.path): accepted})).decode()
+        self.knhk_ledger = msgspec.json.encode(Ledger(accepted={entry_name(self.path): accepted})).decode()
         self.knhk_coverage = "{}"
         if not is_gone:
             pytest.xfail(plain(f"accepted: {entry.accepted}"))

@@ -333,11 +333,11 @@ def keep(path: Path, bug: str, *, accept: str | None = None) -> int:
 
 
 def _cover_lines(file: Path) -> list[str]:
-    from harness.search.known_bugs.known_bug import read_entry
+    from harness.search.known_bugs.corpus_entry import read_entry
 
     entry = read_entry(file)
-    lines = [f"it covers {entry.cover.in_words()}"]
-    if entry.cover.seems_to_have_resets():
+    lines = [f"it covers {entry.cover.describe()}"]
+    if entry.cover.seems_to_cover_resets():
         lines.append("resets are not among these; if a reset causes the same failure, accept that run, too")
     if entry.covers is None:
         lines.append("its schedule did not show the bug just now, so these are only the faults of that schedule")

@@ -33,7 +33,7 @@ def run_if_needed(options: argparse.Namespace, arguments: Sequence[str]) -> int 
     from harness.backends.containers.runner.need import needs_runner
 
     try:
-        where = where_of(options)
+        where = entry_target(options)
     except BadInput:  # the command says it, in its own order
         return None
     return _run_inside(options, arguments, where) if needs_runner(where.backend, where.subject) else None
@@ -63,14 +63,14 @@ def _commit_for_runner(options: argparse.Namespace) -> dict[str, str]:
     return {HANDED_OVER: msgspec.json.encode(commit).decode()}
 
 
-def where_of(options: argparse.Namespace) -> RunTarget:
+def entry_target(options: argparse.Namespace) -> RunTarget:
     """Return the subject of a command, and its backend.  Of several backends, return the one with containers."""
     from harness.report.stored import run_to_keep
     from harness.run.target import read_replay, where_to
     from harness.search.known_bugs import corpus
 
     if options.command == "replay" and corpus.is_entry_file(options.plan):
-        return corpus.where_of(corpus.read_entry(options.plan), options.plan, options.project)
+        return corpus.entry_target(corpus.read_entry(options.plan), options.plan, options.project)
     if options.command == "replay":
         return read_replay(options.plan, backend=options.backend, subject=options.subject).where
     if options.command in OF_A_STORED_RUN:

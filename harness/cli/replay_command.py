@@ -34,7 +34,7 @@ from harness.run.records.store import HISTORY, PLAN, RunDirectory, find, read_tr
 from harness.run.records.versions import changes_since
 from harness.run.target import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay, where_to
 from harness.search.known_bugs import corpus
-from harness.search.known_bugs.known_bug import best_evidence, entry_of_run
+from harness.search.known_bugs.corpus_entry import best_evidence, entry_from_run
 from harness.search.known_bugs.retest import Retest, retest, try_nearby
 from harness.shrink.smallest import SMALLEST, Smallest, found_lines, knhk, stored_smallest, unshrunk_lines
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
@@ -94,9 +94,9 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
         more["nearby"] = {"tried": near.tried, "judged": near.judged}
         if near.state in ("shows", "fails otherwise") and near.run is not None:
             outcome = _stored_instead(near.run, outcome, store)
-            proof = [near.about_nearby() or "its own schedule passes now, but its smallest schedule fails"]
+            proof = [near.describe_nearby() or "its own schedule passes now, but its smallest schedule fails"]
         elif near.tried:
-            proof.append(near.about_nearby())
+            proof.append(near.describe_nearby())
     remarks = [*_comparison(earlier, outcome, where), *proof]
     shown = failing_anomalies(outcome.verdict)
     if not_fixed := [name for name in earlier if may_differ and name not in shown]:
@@ -124,7 +124,7 @@ def _try_nearby(run: Path, passed: Result, where: RunTarget) -> Retest | None:
     if is_same_trace or _is_edited(run, passed.plan):
         return None
     evidence = best_evidence(run)
-    bug = entry_of_run(evidence, where.subject.file)
+    bug = entry_from_run(evidence, where.subject.file)
     if not bug.anomalies:  # its campaign expects them all
         return None
     return try_nearby(bug, passed, where) if evidence == run else retest(bug, where)
@@ -146,12 +146,12 @@ def _stored(run: Result, store: Path) -> Result:
 def _replay_known_bug(path: Path, *, backend: str | None, subject: Path | None, store: Path, verbose: bool) -> int:
     """Test a file of the corpus as pytest does.  But an accepted bug fails here, too."""
     bug = corpus.read_entry(path)
-    subject = subject or corpus.where_of(bug, path, find_project()).subject.file
+    subject = subject or corpus.entry_target(bug, path, find_project()).subject.file
     where = where_to(backend or bug.backend, subject)
     result = retest(msgspec.structs.replace(bug, backend=where.backend), where)
     figures = {"known_bug": result.state, "nearby": {"tried": result.tried, "judged": result.judged}}
     headline = corpus.HEADLINES.get(result.state, "a known bug no longer shows")
-    remarks = [f"{headline}: {bug.bug}", *result.obstacles, *filter(None, [result.about_nearby()])]
+    remarks = [f"{headline}: {bug.bug}", *result.obstacles, *filter(None, [result.describe_nearby()])]
     if result.run is None:
         if result.state == "gone":
             remarks += filter(None, [corpus.caveat(bug, where)])

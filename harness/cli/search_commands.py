@@ -29,7 +29,7 @@ from harness.plan.bundled import campaign_file, large
 from harness.plan.campaign import Transport
 from harness.project import find_project
 from harness.run.records.store import note_presented, read_verdict
-from harness.search.distributed.search_record import Recording
+from harness.search.distributed.search_record import SearchRecorder
 from harness.search.scheduling.redundant_campaigns import without_redundant
 from harness.search.scheduling.shard import UNSHARDED, Shard
 from harness.search.search import search
@@ -84,7 +84,7 @@ def sweep(
     recording = None
     if store is not None:
         asked = {"--seeds": f"{seeds[0]}-{seeds[-1]}", "the campaigns": _names(paths, is_named=is_named)}
-        recording = Recording(store, where.subject, shard, backend=where.backend, options=asked)
+        recording = SearchRecorder(store, where.subject, shard, backend=where.backend, options=asked)
     if not is_named:
         work.totals.ledger.claims = _claims_of(campaigns, where)
     ended: set[CampaignProgress] = set()
@@ -202,7 +202,7 @@ def timed_sweep(
     asked = {"the campaigns": _names(paths, is_named=not is_plain), "--runs": runs or "none"}
     if runs is not None:
         asked["--seed"] = first_seed
-    recording = Recording(store, where.subject, shard, backend=where.backend, options=asked)
+    recording = SearchRecorder(store, where.subject, shard, backend=where.backend, options=asked)
     if is_plain:
         paths = without_redundant(paths, where.backend)
     chosen, others = campaigns_to_sweep(paths, where, dask)

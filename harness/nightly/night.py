@@ -56,11 +56,11 @@ from harness.plan.campaign import Campaign
 from harness.project import Project, find_project
 from harness.run.records.header import subject_entry
 from harness.run.target import where_to
-from harness.search.distributed.search_record import Recording
-from harness.search.failures.stored_failures import read_failure, stores_of_nights
+from harness.search.distributed.search_record import SearchRecorder
+from harness.search.failures.stored_failures import nightly_stores, read_failure
 from harness.search.known_bugs.known_failures import KnownFailures
-from harness.search.known_bugs.replay_corpus import repeat_corpus
-from harness.search.known_bugs.replay_stored import repeat_stored
+from harness.search.known_bugs.replay_corpus import replay_corpus
+from harness.search.known_bugs.replay_stored import replay_stored
 from harness.search.loops.workers import CLEAN_UP_S
 from harness.search.scheduling.redundant_campaigns import without_redundant
 from harness.search.scheduling.shard import UNSHARDED, Shard
@@ -134,7 +134,7 @@ def run_night(
     real, simulated, left_out = _choose_campaigns(project, subject, coverage, jobs=jobs, dask=dask, only=backend)
     commit = commit_under_test(project, subject, nights)
     store = new_store(nights)
-    recording = Recording(store, tested, shard, backend=backend or "", options={})
+    recording = SearchRecorder(store, tested, shard, backend=backend or "", options={})
     real.shard = simulated.shard = shard
     next_listed_seeds = earlier[-1].next_listed_seeds if earlier else {}
     real.next_listed_seeds = simulated.next_listed_seeds = next_listed_seeds
@@ -154,14 +154,14 @@ def run_night(
     known = KnownFailures(project, subject, store, ledger, coverage, until - seconds * SHARE_MIN, takes_over=True)
     checks = [canary_part]
     if shard.is_first:
-        checks.append(part_of(repeat_corpus(known)))
-    earlier_stores = [other for other in stores_of_nights(nights) if other != store]
-    of_earlier_nights = repeat_stored(known, earlier_stores)
+        checks.append(part_of(replay_corpus(known)))
+    earlier_stores = [other for other in nightly_stores(nights) if other != store]
+    of_earlier_nights = replay_stored(known, earlier_stores)
     if of_earlier_nights.lines:
         checks.append(part_of(of_earlier_nights))
     for options in (real, simulated):
         backends = {where.backend for _, where in options.campaigns}
-        options.earlier = [failure for failure in known.failing_again if failure.where.backend in backends]
+        options.earlier = [failure for failure in known.reproduced if failure.where.backend in backends]
     if subject is None and (of_public_mesh := repeat_public_failures(known, earlier_stores)).lines:
         checks.append(part_of(of_public_mesh))
 
@@ -187,7 +187,7 @@ def run_night(
     for totals in searches:
         next_listed_seeds = next_listed_seeds | totals.next_listed_seeds
     untested = untested_failures(earlier[-1], store, acceptance.passed) if earlier else {}
-    untested |= {failure.fingerprint: (failure.plan.campaign, failure.backend) for failure in known.without_turn}
+    untested |= {failure.fingerprint: (failure.plan.campaign, failure.backend) for failure in known.untested}
     unproven = sorted(known.not_fixed - set(seen_in))
     figures = night_figures(store, sweeps.by_name, acceptance.totals, beside_simulator=sweeps.beside_simulator)
     load = sweeps.load()
@@ -222,7 +222,7 @@ def run_night(
 
 def _seen_in(known: KnownFailures, searches: list[SweepTotals]) -> dict[str, tuple[str, str]]:
     """Return the campaign and the backend of each failure.  One that was not shrunk is named by its anomaly."""
-    earlier = [*(again.stored for again in known.failing_again), *known.returned_too]
+    earlier = [*(again.stored for again in known.reproduced), *known.reproduced_by_corpus]
     seen_in = {stored.fingerprint: (stored.plan.campaign, stored.backend) for stored in earlier}
     for totals in searches:
         seen_in |= totals.failures

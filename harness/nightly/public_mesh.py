@@ -18,7 +18,7 @@ from harness.nightly.record import Part
 from harness.plan.campaign import read_campaign
 from harness.run.target import where_to
 from harness.search.known_bugs.known_failures import Findings, KnownFailures
-from harness.search.known_bugs.replay_stored import repeat_stored
+from harness.search.known_bugs.replay_stored import replay_stored
 from harness.search.timed_sweep import SweepOptions, for_option
 
 PUBLIC_MESH = "the public Mesh"
@@ -63,7 +63,7 @@ def repeat_public_failures(known: KnownFailures, stores: Sequence[Path]) -> Find
     public = KnownFailures(
         known.project, SUBJECT, known.store, known.ledger, known.coverage, known.until, takes_over=True
     )
-    findings = repeat_stored(public, stores)
-    known.failing_again += public.failing_again
-    known.without_turn += public.without_turn
+    findings = replay_stored(public, stores)
+    known.reproduced += public.reproduced
+    known.untested += public.untested
     return replace(findings, name=f"{findings.name} of {PUBLIC_MESH}")

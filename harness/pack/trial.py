@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from harness.explain.render import failing_anomalies
 from harness.fit.runnable.obstacles import plan_obstacles
-from harness.pack.tries import TRIES, make_tries, variants
+from harness.pack.tries import TRIES, make_tries, seed_variants
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
 from harness.run.records.store import RunDirectory
@@ -87,7 +87,7 @@ def _replay(folder: Path, anomalies: Sequence[str], tries_s: float) -> Trial:
         plan = replace(plan, scheduling=replace(plan.scheduling, fixed_paths=True))
     first = outcome = run(plan, RunDirectory(Path(RUN)))
     # The stored run may be that of another build or an older harness.  The folder then gets a seed that fails now.
-    others, end = variants(plan, TRIES), time.monotonic() + SEARCH_S
+    others, end = seed_variants(plan, TRIES), time.monotonic() + SEARCH_S
     while set(anomalies).isdisjoint(failing_anomalies(outcome.verdict)):
         other = next(others, None)
         if other is None or time.monotonic() > end or first.verdict.validity == "unknown":

@@ -19,7 +19,7 @@ from checkers.words import counted
 from harness.explain.render import failing_anomalies
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.search.known_bugs.nearby import variants as variants
+from harness.search.known_bugs.nearby import seed_variants as seed_variants
 from harness.support.output import say
 
 TRIES, TRIES_MAX = 12, 40
@@ -64,7 +64,7 @@ def make_tries(
     tries = Tries()
     needed = tries_needed(before)
     end = time.monotonic() + seconds
-    for number, (words, variant) in enumerate(variants(plan, needed), 1):
+    for number, (words, variant) in enumerate(seed_variants(plan, needed), 1):
         if time.monotonic() > end:
             break
         verdict = run(variant).verdict

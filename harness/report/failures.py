@@ -16,7 +16,7 @@ from checkers.verdict import Validity
 from harness.report.nights import group_of
 from harness.report.stored import NOT_RECORDED, StoredRun, first_anomaly, unknown_notes
 from harness.run.records.store import Counted, Retried
-from harness.search.failures.signature import Signature, signature_of
+from harness.search.failures.signature import FailureSignature, signature_of
 
 
 class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
@@ -71,7 +71,7 @@ class _FailureKey(NamedTuple):
 
     subject: tuple[str, str]
     fingerprint: str
-    signature: Signature
+    signature: FailureSignature
 
     @property
     def is_compared(self) -> bool:

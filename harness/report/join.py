@@ -23,7 +23,7 @@ from harness.outcome.ledger import Check, Ledger
 from harness.report.stored import run_directories
 from harness.run.records.store import COUNTED, PRESENTED, is_store, point_latest, read_verdict
 from harness.search.distributed.search_record import SearchRecord, read_record, record_files
-from harness.search.distributed.tested_code import differing
+from harness.search.distributed.tested_code import differing_names
 from harness.search.failures.stored_failures import is_open_failure
 from harness.search.scheduling.shard import UNSHARDED
 from harness.search.summary.coverage import LEFT_OUT, Coverage, abbreviate_names
@@ -113,7 +113,7 @@ def _other_code(first: SearchRecord, second: SearchRecord) -> list[str]:
     """A file that only one has may be the output of a job.  A module is none."""
     only_in_one = first.files.keys() ^ second.files.keys()
     modules = sorted(name for name in only_in_one if name.endswith(".py"))
-    return [*differing(first.files, second.files), *modules] or differing(first.programs, second.programs)
+    return [*differing_names(first.files, second.files), *modules] or differing_names(first.programs, second.programs)
 
 
 def _problems_of_shards(shards: Sequence[Found]) -> Iterator[str]:
@@ -125,7 +125,7 @@ def _problems_of_shards(shards: Sequence[Found]) -> Iterator[str]:
     if doubled := [f"{number}/{of}" for number, count in copies.items() if count > 1]:
         yield f"shards that are there more than once: {abbreviate_names(doubled)}"
     for found in shards[1:]:
-        for option in differing(first.record.options, found.record.options):
+        for option in differing_names(first.record.options, found.record.options):
             values = f"{found.record.options[option]} and {first.record.options[option]}"
             yield f"{found} and {first} differ in {option}: {values}"
 

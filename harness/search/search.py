@@ -50,7 +50,7 @@ def _note_accepted_bugs(work: Work) -> None:
     accepted = {file: accepted_bugs(project, subject) for file, subject in subjects.items()}
     for progress in work.campaigns:
         progress.accepted = accepted[progress.where.subject.file]
-        progress.accepted.note_in(work.totals.ledger)
+        progress.accepted.add_to_ledger(work.totals.ledger)
 
 
 def _loop_for(work: Work, until: Until) -> Loop:

@@ -34,11 +34,11 @@ from harness.plan.campaign import Campaign, read_campaign
 from harness.project import find_project
 from harness.run.records.store import SeedsRun
 from harness.search.failures.shrink_time import ShrinkTime, budget_until
-from harness.search.failures.stored_failures import stores_of_nights
+from harness.search.failures.stored_failures import nightly_stores
 from harness.search.failures.triage import Triage, store_and_shrink
-from harness.search.known_bugs.known_failures import FailingAgain, KnownFailures
-from harness.search.known_bugs.replay_corpus import repeat_corpus
-from harness.search.known_bugs.replay_stored import repeat_stored
+from harness.search.known_bugs.known_failures import KnownFailures, ReproducedFailure
+from harness.search.known_bugs.replay_corpus import replay_corpus
+from harness.search.known_bugs.replay_stored import replay_stored
 from harness.search.scheduling.feedback import Scheduler
 from harness.search.scheduling.partial_fault_seeds import PartialFaultSeeds
 from harness.search.scheduling.scheduler import in_opening, opening_has_ended, takes_single_seeds, unfinished_opening
@@ -80,7 +80,7 @@ class SweepOptions:
     """The campaigns that the opening leaves to another part of a nightly run."""
     real_time_campaigns: Sequence[tuple[Campaign, RunTarget]] = ()
     """Beside simulated campaigns: those that get one seed on real nodes, before the simulator fills the machine."""
-    earlier: Sequence[FailingAgain] = ()
+    earlier: Sequence[ReproducedFailure] = ()
     """The failures of earlier searches that the store has, and that still show."""
     runs: int | None = None
     """With a number of runs, the time of the sweep is infinite."""
@@ -151,7 +151,7 @@ def sweep_for(
             campaigns += [with_new_seeds(campaign, where, min_budget_s=LARGE_S) for campaign, where in large_campaigns]
         _choose_opening(campaigns, totals.ledger, options)
         for failure in earlier:
-            triage.take_earlier(failure, next(iter(campaigns), None))
+            triage.add_earlier_failure(failure, next(iter(campaigns), None))
         real = [with_new_seeds(campaign, where) for campaign, where in options.real_time_campaigns]
         if real and options.shard.is_first and not (until_caught and _has_failed(totals)):
             seconds = max(seconds - _run_once(real, triage), seconds / 2)
@@ -159,7 +159,7 @@ def sweep_for(
             totals.ledger.ended_by_failure = True
             return totals
         totals.spent_before_s = 0.0 if is_counted else given_s - seconds
-        triage.time.ends_at = time.monotonic() + seconds
+        triage.shrink_time.ends_at = time.monotonic() + seconds
         if until_caught:
             triage.jobs_at_end = options.jobs or processors()
         work = _TimedSweepWork(
@@ -207,7 +207,7 @@ def _has_failed(totals: SweepTotals) -> bool:
 
 def _repeat_known(
     known_failure_scope: KnownFailureScope, store: Path, totals: SweepTotals, shard: Shard, *, until: float
-) -> list[FailingAgain]:
+) -> list[ReproducedFailure]:
     """Repeat the corpus and the failures of `store`, also those of the nightly runs in it."""
     known = KnownFailures(
         find_project(),
@@ -219,17 +219,17 @@ def _repeat_known(
         known_failure_scope.only_backend,
     )
     if shard.is_first:
-        totals.known += repeat_corpus(known).in_lines()
-    totals.known += repeat_stored(known, [store, *stores_of_nights(store / "nights")]).in_lines()
+        totals.known += replay_corpus(known).terminal_lines()
+    totals.known += replay_stored(known, [store, *nightly_stores(store / "nights")]).terminal_lines()
     for returned in known.returned:
         totals.returned.append(str(returned.run))
         totals.coverage.add(returned.campaign, returned.where, returned.result)
-    return known.failing_again
+    return known.reproduced
 
 
 def _run_once(campaigns: Sequence[CampaignProgress], triage: Triage) -> float:
     """Run one seed of each campaign to its end, however short the sweep is.  Return the time taken."""
-    begun = triage.time.ends_at = time.monotonic()
+    begun = triage.shrink_time.ends_at = time.monotonic()
     for progress in campaigns:
         progress.seeds_left = 1
         say(f"{progress.name} runs first, on {progress.where.backend}: the simulator measures only waits")
@@ -339,7 +339,7 @@ class _TimedSweepWork(Work):
     def queue_shrinks(self, *, has_new_runs: bool, workers: int) -> None:
         """A failure waits for the end of the opening.  Otherwise a few slow failures could take a claim's time."""
         if self.dask is not None:
-            self.triage.time.workers = max(1, workers)
+            self.triage.shrink_time.workers = max(1, workers)
         if self.shrinks or (has_new_runs and not opening_has_ended(self.campaigns)):
             return
         if job := self.triage.next_shrink(has_new_runs=has_new_runs):
@@ -351,7 +351,7 @@ class _TimedSweepWork(Work):
         if self.totals.opening_ended_s is None and in_opening(progress) and opening_has_ended(self.campaigns):
             self.totals.opening_ended_s = time.monotonic() - self.totals.begun
         self._scheduler.learn(progress, run)
-        self.triage.take(progress, run)
+        self.triage.add_run(progress, run)
 
 
 def keep(

@@ -44,9 +44,9 @@ The wait for lost writes is short, too, and `keep` replays a failure on real nod
 """
 PYTEST = """
 import pytest
-from harness.search.known_bugs import known_bug
+from harness.search.known_bugs import corpus_entry
 
-known_bug.RUNS_MIN = known_bug.RUNS_MAX = 1
+corpus_entry.RUNS_MIN = corpus_entry.RUNS_MAX = 1
 raise SystemExit(pytest.console_main())
 """
 """To be quick, the test of a failure that was kept on real nodes has one run."""

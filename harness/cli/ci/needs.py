@@ -18,7 +18,7 @@ import msgspec
 from harness.cli.ci.packages import further_packages
 from harness.plan.reading import decode, read_bytes
 from harness.project import Project
-from harness.search.known_bugs.known_bug import read_entry
+from harness.search.known_bugs.corpus_entry import read_entry
 from harness.subjects.subject import default_backend, read_subject
 from harness.support.errors import BadInput
 

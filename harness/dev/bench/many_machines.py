@@ -26,8 +26,8 @@ from harness.outcome.seed_result import SeedResult
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.records.store import COUNTED, Counted
-from harness.search.distributed.dask_worker import Abilities
-from harness.search.distributed.run_transfer import Parcel
+from harness.search.distributed.dask_worker import WorkerCapabilities
+from harness.search.distributed.run_transfer import Response
 from harness.search.seeds.seed import run_seed
 from harness.search.timed_sweep import SweepOptions, sweep_for
 
@@ -95,10 +95,10 @@ def imitate(_search: str, action: str, request: bytes) -> bytes | None:
         return None
     if action == "join":
         _real_result()
-        return pickle.dumps(Abilities({(CAMPAIGN, SIMULATOR.backend): ""}, {}))
+        return pickle.dumps(WorkerCapabilities({(CAMPAIGN, SIMULATOR.backend): ""}, {}))
     seeds = pickle.loads(request).call.keywords["seeds"]
     time.sleep(RUN_S * len(seeds))
-    return pickle.dumps(Parcel([replace(_real_result(), seed=seed) for seed in seeds], b""))
+    return pickle.dumps(Response([replace(_real_result(), seed=seed) for seed in seeds], b""))
 
 
 def imitated(workers: int) -> str:

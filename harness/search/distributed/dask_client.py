@@ -34,11 +34,11 @@ from weakref import WeakKeyDictionary
 from harness.backends.registry import has_virtual_time
 from harness.search.distributed import tested_code
 from harness.search.distributed.dask_machines import DaskMachine, DaskWorker, read_worker_machine
-from harness.search.distributed.dask_worker import Abilities, Setup
+from harness.search.distributed.dask_worker import Setup, WorkerCapabilities
 from harness.search.distributed.project_files import project_files
 from harness.search.distributed.project_transfer import pack_project
-from harness.search.distributed.run_transfer import request_for, unpack
-from harness.search.distributed.trial_run import Trial
+from harness.search.distributed.run_transfer import request_for, unpack_response
+from harness.search.distributed.trial_run import TrialRun
 from harness.search.loops.machines import CampaignKey, Machine
 from harness.search.loops.workers import CONNECT_S, Processes, dask_cluster
 from harness.search.summary.coverage import abbreviate_names
@@ -68,7 +68,7 @@ class _Gone(BrokenExecutor):
 class DaskWorkers:
     """The `Workers` and the `Machines` of a search on the cluster of `client`."""
 
-    def __init__(self, client: Any, work: Work, setup: bytes, trial: Trial) -> None:
+    def __init__(self, client: Any, work: Work, setup: bytes, trial: TrialRun) -> None:
         self._client, self._work, self._setup, self._trial = client, work, setup, trial
         self._search = uuid4().hex
         self._has_real_nodes = not all(has_virtual_time(progress.where.backend) for progress in work.campaigns)
@@ -244,7 +244,7 @@ class DaskWorkers:
         if answer is None:  # it had no job for an hour
             await self._ask(worker, "join", self._setup)
             answer = await self._ask(worker, "work", request)
-        return unpack(answer, call)
+        return unpack_response(answer, call)
 
     async def _ask(self, worker: DaskWorker, action: str, request: bytes) -> Any:
         """Return the answer of `remote_task.serve`, or raise its error.  Raises _Gone."""
@@ -337,7 +337,7 @@ class DaskWorkers:
         worker.serve = self._client.submit(pkgutil.resolve_name, TASK, workers=[worker.address], pure=False)
         try:
             async with self._joining:
-                abilities: Abilities = await self._ask(worker, "join", self._setup)
+                abilities: WorkerCapabilities = await self._ask(worker, "join", self._setup)
             objection = await self._objection_to(worker, abilities)
         except _Gone:
             self._drop(worker)
@@ -358,7 +358,7 @@ class DaskWorkers:
         self._note_change(worker)
         self._count_threads()
 
-    async def _objection_to(self, worker: DaskWorker, abilities: Abilities) -> str:
+    async def _objection_to(self, worker: DaskWorker, abilities: WorkerCapabilities) -> str:
         """A simulated sweep has the same runs with any workers.  So each of them must be able to run all campaigns."""
         if abilities.differences:
             return abilities.differences[0]
@@ -422,7 +422,7 @@ def dask_workers(work: Work) -> Iterator[DaskWorkers]:
     assert work.dask is not None
     warnings.filterwarnings("ignore", "Sending large graph")  # that is the project
     with ExitStack() as stack:
-        trial = Trial(work.campaigns, Processes(stack, 1))
+        trial = TrialRun(work.campaigns, Processes(stack, 1))
         cluster = stack.enter_context(dask_cluster(work.dask))
         setup = setup_for(work)
         if withheld := setup.project.withheld:

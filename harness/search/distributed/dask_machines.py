@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from harness.search.distributed.dask_worker import Abilities
+from harness.search.distributed.dask_worker import WorkerCapabilities
 from harness.search.loops.machines import CampaignKey
 from harness.workers.room import Reading, Room, read_machine
 
@@ -24,7 +24,7 @@ class DaskWorker:
     silent_polls: int = 0
     serve: Any = None
     """Dask's future of the function TASK on this worker."""
-    abilities: Abilities | None = None
+    abilities: WorkerCapabilities | None = None
     is_refused: bool = False
     is_suspect: bool = False
     """Whether a job has failed here, and now runs elsewhere."""

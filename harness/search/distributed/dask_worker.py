@@ -1,8 +1,9 @@
 """The process that runs the batches and shrinks of one search on a Dask worker.  `remote_task` starts it.
 
 Its first request is the `Setup`.  It compares the harness, unpacks the project, compares the programs that cannot be
-sent, and answers with its `Abilities`.  Each further request is a call, which gets a temporary store.  The answer is a
-`Parcel`, whose paths are already those of the client.
+sent, and answers with its `WorkerCapabilities`.
+Each further request is a call, which gets a temporary store.  The answer is a
+`Response`, whose paths are already those of the client.
 """
 
 from __future__ import annotations
@@ -31,8 +32,8 @@ from harness.plan.campaign import Campaign
 from harness.search.distributed import tested_code
 from harness.search.distributed.dask_task import IDLE_S
 from harness.search.distributed.project_files import Campaigns
-from harness.search.distributed.project_transfer import Mirror, SentProject
-from harness.search.distributed.run_transfer import Parcel, Request, pack_answer, unpack_runs
+from harness.search.distributed.project_transfer import ProjectCopy, SentProject
+from harness.search.distributed.run_transfer import Request, Response, pack_response, unpack_runs
 from harness.search.distributed.tested_code import Digests
 from harness.search.distributed.trial_run import platform_here
 from harness.search.loops.machines import CampaignKey
@@ -55,7 +56,7 @@ class Setup(NamedTuple):
         return pickle.dumps((tested_code.of_harness(), pickle.dumps(self)))
 
 
-class Abilities(NamedTuple):
+class WorkerCapabilities(NamedTuple):
     """What a worker can do: why it cannot run each campaign ("" if it can), and the kinds of faults by backend."""
 
     reasons: dict[CampaignKey, str]
@@ -74,20 +75,20 @@ class _Session:
         self._top = top
         self._subject_at: Callable[[Path | None], Subject] = cache(self._read_subject)
 
-    def join(self, request: bytes) -> Abilities:
+    def join(self, request: bytes) -> WorkerCapabilities:
         """Raises BadInput if this machine has another harness."""
         harness, setup = pickle.loads(request)
-        if other := tested_code.differing(harness, tested_code.of_harness()):
+        if other := tested_code.differing_names(harness, tested_code.of_harness()):
             raise BadInput("", "", f"{other[0]} differs from the client's; install the same one")
         self._setup: Setup = pickle.loads(setup)
-        self._mirror = Mirror(self._setup.project, self._top)
+        self._mirror = ProjectCopy(self._setup.project, self._top)
         self._mirror.enter()
         build_record.adopt(build_record.Record())
         return self._abilities(
             [(self._campaign(campaign), self._where(where)) for campaign, where in self._setup.campaigns]
         )
 
-    def _abilities(self, campaigns: Campaigns) -> Abilities:
+    def _abilities(self, campaigns: Campaigns) -> WorkerCapabilities:
         obstacles: dict[str, str] = {}
         faults, differences = {}, []
         for backend, where in {where.backend: where for _, where in campaigns}.items():
@@ -102,9 +103,9 @@ class _Session:
         for campaign, where in campaigns:
             reason = obstacles[where.backend] or "; ".join(campaign_obstacles(campaign, where, source=campaign.name))
             reasons[campaign.name, where.backend] = reason
-        return Abilities(reasons, faults, _name_of_machine(), tuple(differences), platform_here())
+        return WorkerCapabilities(reasons, faults, _name_of_machine(), tuple(differences), platform_here())
 
-    def work(self, request: bytes) -> Parcel:
+    def work(self, request: bytes) -> Response:
         asked: Request = pickle.loads(request)
         options = asked.call.keywords
         store = make_run_directory()
@@ -120,7 +121,7 @@ class _Session:
                 here["result"] = replace(options["result"], kept=str(store / asked.run.folder))
             result = asked.call(**here)
             places = {f"{store}/": f"{options['store']}/", str(self._top): ""}
-            return pack_answer(result, store, places, keep_all=options.get("keep_all", False))
+            return pack_response(result, store, places, keep_all=options.get("keep_all", False))
         finally:
             remove_run_directory(store)
 

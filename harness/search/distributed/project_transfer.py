@@ -121,7 +121,7 @@ def _lies_in(path: str, folders: Iterable[str]) -> bool:
     return any(map(Path(path).is_relative_to, folders))
 
 
-class Mirror:
+class ProjectCopy:
     """The copy of a project in the folder `top` of a worker."""
 
     def __init__(self, project: SentProject, top: Path) -> None:

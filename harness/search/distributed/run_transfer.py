@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from harness.outcome.seed_result import SeedResult
 from harness.run.records.store import NODES, point_latest
-from harness.search.failures.triage import Shrunk
+from harness.search.failures.triage import ShrinkResult
 from harness.shrink.bookmark import UNFINISHED
 from harness.shrink.draft import SMALLEST
 
@@ -45,10 +45,10 @@ class Request(NamedTuple):
     run: SentRun | None = None
 
 
-class Parcel(NamedTuple):
+class Response(NamedTuple):
     """What a call has returned, and a zip archive of the runs that must be kept."""
 
-    result: list[SeedResult] | Shrunk
+    result: list[SeedResult] | ShrinkResult
     archive: bytes
 
 
@@ -62,17 +62,19 @@ def request_for(call: partial[Any]) -> Request:
     return Request(call, SentRun(f"{run.parent.name}/{run.name}", _archive_of(files, run.parents[1], {})))
 
 
-def pack_answer(result: list[SeedResult] | Shrunk, store: Path, places: Places, *, keep_all: bool) -> Parcel:
+def pack_response(result: list[SeedResult] | ShrinkResult, store: Path, places: Places, *, keep_all: bool) -> Response:
     """Pack each run of the worker's `store`, except one that has simply passed."""
-    if isinstance(result, Shrunk):
-        return Parcel(_moved(result, Shrunk, places), _archive_of(_files_below(Path(result.directory)), store, places))
+    if isinstance(result, ShrinkResult):
+        return Response(
+            _moved(result, ShrinkResult, places), _archive_of(_files_below(Path(result.directory)), store, places)
+        )
     runs = [run if keep_all or _must_be_kept(run) else replace(run, kept=None) for run in result]
     folders = [Path(folder) for run in runs for folder in (run.kept, *(tried.kept for tried in run.retried)) if folder]
     files = [file for folder in folders if folder.is_relative_to(store) for file in _files_below(folder)]
     files, unsent = _within_limit(files, store)
     if unsent:
         runs = [replace(run, unstored=unsent) if run.kept else run for run in runs]
-    return Parcel(_moved(runs, list[SeedResult], places), _archive_of(files, store, places))
+    return Response(_moved(runs, list[SeedResult], places), _archive_of(files, store, places))
 
 
 def _must_be_kept(run: SeedResult) -> bool:
@@ -140,10 +142,10 @@ def unpack_runs(archive: bytes, store: Path, places: Places) -> None:
                 file.write_bytes(_with_places(file.read_bytes(), places))
 
 
-def unpack(parcel: Parcel, call: partial[Any]) -> list[SeedResult] | Shrunk:
+def unpack_response(parcel: Response, call: partial[Any]) -> list[SeedResult] | ShrinkResult:
     """Put the runs of `parcel` into the store of `call`, and return its result.  A shrink raises OSError."""
     store, result = call.keywords["store"], parcel.result
-    if isinstance(result, Shrunk):
+    if isinstance(result, ShrinkResult):
         (Path(result.directory) / SMALLEST / UNFINISHED).unlink(missing_ok=True)  # that of an earlier search
         unpack_runs(parcel.archive, store, {})
         return result

@@ -50,7 +50,7 @@ class SearchRecord(msgspec.Struct, kw_only=True):
     is_joined: bool = False
 
 
-class Recording:
+class SearchRecorder:
     """Writes the record of one search.  The runs name a store that cannot be written, so this raises nothing."""
 
     def __init__(

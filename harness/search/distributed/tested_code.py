@@ -97,6 +97,6 @@ def of_sources(campaigns: Campaigns) -> Digests:
     return digests
 
 
-def differing(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[str]:
+def differing_names(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[str]:
     """Return the names that both have, with other digests."""
     return [name for name, digest in ours.items() if theirs.get(name, digest) != digest]

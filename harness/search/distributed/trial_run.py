@@ -40,7 +40,7 @@ def platform_here() -> str:
     return repr([platform.platform(), models[:1], os.geteuid(), places])
 
 
-class Trial:
+class TrialRun:
     """Compares workers with the client, which makes its own runs in `local`.
 
     The first of these begins at once, so that its process is not forked from a thread of Dask.

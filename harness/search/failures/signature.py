@@ -4,7 +4,7 @@ A signature has the leading *symptom* of a run, and the *shape* of its smallest 
 if they have the same symptom, and either that symptom names a place in the code, or their shapes are alike.
 
 Similarity only groups the output.  Two bugs can have one signature, and one bug can have several.  So only a run may
-close a failure: `accepted` and `repeat_stored` make these runs.
+close a failure: `accepted` and `replay_stored` make these runs.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ def shape_of(smallest: Plan) -> Shape:
     return Shape(faults, writes, size(smallest))
 
 
-class Signature(NamedTuple):
+class FailureSignature(NamedTuple):
     """`shape` is None unless shrinking has finished.  A run without an anomaly has no `symptom`."""
 
     symptom: Symptom | None
@@ -128,7 +128,7 @@ class Signature(NamedTuple):
         """Whether it can be compared.  An equal anomaly alone says little: many bugs lose a write under a kill."""
         return self.has_place or self.shape is not None
 
-    def is_duplicate_of(self, other: Signature) -> bool:
+    def is_duplicate_of(self, other: FailureSignature) -> bool:
         if self.symptom != other.symptom:
             return False
         if self.has_place:
@@ -136,9 +136,11 @@ class Signature(NamedTuple):
         return self.shape is not None and other.shape is not None and self.shape.is_like(other.shape)
 
 
-def signature_of(plan: Plan, verdict: Verdict, *, is_smallest: bool) -> Signature:
+def signature_of(plan: Plan, verdict: Verdict, *, is_smallest: bool) -> FailureSignature:
     """Return the signature of a failed run.  `is_smallest` says that shrinking has finished with this plan."""
-    return Signature(leading_symptom(verdict), bool(crash_places(verdict)), shape_of(plan) if is_smallest else None)
+    return FailureSignature(
+        leading_symptom(verdict), bool(crash_places(verdict)), shape_of(plan) if is_smallest else None
+    )
 
 
 def leading_symptom(verdict: Verdict) -> Symptom | None:

@@ -24,8 +24,8 @@ from harness.run.execution import meets
 from harness.run.records.header import subject_entry
 from harness.run.records.store import HISTORY, LATEST, PLAN, RETRIED, VERDICT, read_verdict
 from harness.run.target import subject_file_of
-from harness.search.failures.signature import Signature, signature_of
-from harness.search.known_bugs.known_bug import best_evidence, unexpected_anomalies
+from harness.search.failures.signature import FailureSignature, signature_of
+from harness.search.known_bugs.corpus_entry import best_evidence, unexpected_anomalies
 from harness.search.seeds.skipped_runs import why_skipped
 from harness.shrink.smallest import UNFINISHED
 from harness.subjects.subject import REFERENCE, Subject
@@ -45,7 +45,7 @@ class StoredFailure:
     plan: Plan
     backend: str
     fingerprint: str
-    signature: Signature
+    signature: FailureSignature
     duplicates: list[StoredFailure] = field(default_factory=list)
     """Older runs that look like this one.  They are tried only when this one no longer fails."""
 
@@ -93,7 +93,7 @@ def _header_of(run: Path) -> Header:
         raise BadInput(str(run / HISTORY), "", f"cannot be read: {error}") from None
 
 
-def stores_of_nights(nights: Path) -> list[Path]:
+def nightly_stores(nights: Path) -> list[Path]:
     """Return the stores in a folder of nightly runs, also those of runs that have broken off."""
     return [store for store in nights.glob("[0-9]*T*Z") if not store.is_symlink()]
 

@@ -43,7 +43,7 @@ from harness.run.execution import execute
 from harness.run.records.store import PLAN, RunDirectory, read_verdict, remove_run
 from harness.search.failures.shrink_time import CLOSING_RUNS, USEFUL_S, ShrinkTime, budget_until
 from harness.search.failures.stored_failures import StoredFailure, read_failure
-from harness.search.known_bugs.known_failures import FailingAgain
+from harness.search.known_bugs.known_failures import ReproducedFailure
 from harness.search.seeds.seed import SeedResult, count_result
 from harness.search.summary.results import ALSO_IN, SweepTotals, failure_of
 from harness.search.work import CampaignProgress, Job
@@ -110,7 +110,7 @@ class _Group:
         return others if self.shrunk else others[1:]
 
 
-class Shrunk(NamedTuple):
+class ShrinkResult(NamedTuple):
     fingerprint: str
     directory: str
     seconds: float
@@ -125,7 +125,7 @@ class Triage:
 
     totals: SweepTotals
     store: Path
-    time: ShrinkTime
+    shrink_time: ShrinkTime
     keep_all: bool = False
     jobs_at_end: int = 0
     counts_work: bool = False
@@ -133,13 +133,13 @@ class Triage:
 
     # Taking failures
 
-    def take(self, progress: CampaignProgress, run: SeedResult) -> None:
+    def add_run(self, progress: CampaignProgress, run: SeedResult) -> None:
         """Take any seed that has ended."""
         failed = _Failed(progress.campaign.name, progress.where, run, progress)
         if run.as_expected:
             self._count(failed)
         elif not run.lacking:
-            self.time.note_failure()
+            self.shrink_time.note_failure()
             self._take_failure(failed)
 
     def _take_failure(self, failed: _Failed) -> None:
@@ -153,9 +153,9 @@ class Triage:
             self.totals.beyond_limit += 1
             self._count_beside(spare, group)
 
-    def take_earlier(self, failing: FailingAgain, any_progress: CampaignProgress | None) -> None:
+    def add_earlier_failure(self, failing: ReproducedFailure, any_progress: CampaignProgress | None) -> None:
         """Take a failure of an earlier search, so that this one does not store it a second time."""
-        self.time.note_failure()
+        self.shrink_time.note_failure()
         stored = failing.stored
         failed = _Failed(stored.plan.campaign, failing.where, failing.run, any_progress, is_earlier=True)
         group = self._group_of(failed)
@@ -219,15 +219,15 @@ class Triage:
             if group.has_begun:
                 return None
             idle_jobs = self.jobs_at_end if failed.run.validity != "unknown" else 0
-            budget = budget_until(self.time.ends_at, idle_jobs=idle_jobs, run_s=failed.run.wall_s)
+            budget = budget_until(self.shrink_time.ends_at, idle_jobs=idle_jobs, run_s=failed.run.wall_s)
             return self._shrink(failed, group, budget)
         if not failed.run.anomalies:  # it is only stored
             return self._shrink(failed, group, Budget(0.0))
-        if group.has_begun and self.time.is_ahead:
+        if group.has_begun and self.shrink_time.is_ahead:
             return None
         begun = [run for other in self._groups.values() for run in (*other.shrunk, *other.shrinking)]
         is_first = not any(other.run.anomalies for other in begun)  # a red sweep needs one schedule
-        budget = self.time.budget(run_s=0.0 if is_first else failed.run.wall_s)
+        budget = self.shrink_time.budget(run_s=0.0 if is_first else failed.run.wall_s)
         return self._shrink(failed, group, budget) if budget.seconds >= USEFUL_S else None
 
     def _counted_shrink(self, waiting: list[tuple[_Failed, _Group]]) -> Job | None:
@@ -249,7 +249,7 @@ class Triage:
         charged_s = (
             max(budget.seconds, budget.longest_s) + CLOSING_RUNS * failed.run.wall_s if failed.run.anomalies else 0.0
         )
-        self.time.charged_s += charged_s
+        self.shrink_time.charged_s += charged_s
         call = partial(
             store_and_shrink,
             campaign=failed.progress.campaign,
@@ -260,8 +260,8 @@ class Triage:
         )
         return Job(failed.progress, [failed.run.seed], call, then=partial(self._take_shrunk, failed, group, charged_s))
 
-    def _take_shrunk(self, failed: _Failed, group: _Group, charged_s: float, shrunk: Shrunk) -> None:
-        self.time.charged_s += shrunk.seconds - charged_s
+    def _take_shrunk(self, failed: _Failed, group: _Group, charged_s: float, shrunk: ShrinkResult) -> None:
+        self.shrink_time.charged_s += shrunk.seconds - charged_s
         failed.run = replace(failed.run, kept=shrunk.directory)
         with suppress(BadInput):  # a full disk may have lost a file
             failed.stored = read_failure(Path(shrunk.directory))
@@ -378,7 +378,9 @@ def _in_words(failed: _Failed, name: str) -> str:
     return shrunk_failure(name, failed.stored.plan, maelstrom)
 
 
-def store_and_shrink(campaign: Campaign, result: SeedResult, where: RunTarget, store: Path, budget: Budget) -> Shrunk:
+def store_and_shrink(
+    campaign: Campaign, result: SeedResult, where: RunTarget, store: Path, budget: Budget
+) -> ShrinkResult:
     """Store a failed run of `campaign`, unless it is stored, and search for its smallest schedule."""
     begun = time.monotonic()
     if result.kept is not None:
@@ -408,4 +410,4 @@ def store_and_shrink(campaign: Campaign, result: SeedResult, where: RunTarget, s
         name = fingerprint(plan, read_verdict(path))
     else:
         name = fingerprint(smallest.outcome.plan, smallest.outcome.verdict)
-    return Shrunk(name, str(path), time.monotonic() - begun)
+    return ShrinkResult(name, str(path), time.monotonic() - begun)

@@ -30,8 +30,8 @@ from harness.outcome.ledger import Ledger
 from harness.plan.plan import Plan
 from harness.run.execution import Result
 from harness.search.failures.signature import ON_SOME_NODES, Symptom, symptoms_of
-from harness.search.known_bugs.cover import kinds_in, with_only_kinds, without_kinds
-from harness.search.known_bugs.known_bug import Entry
+from harness.search.known_bugs.corpus_entry import CorpusEntry
+from harness.search.known_bugs.cover import fault_kinds_in, with_only_kinds, without_kinds
 from harness.search.known_bugs.retest import Retest, came_to_its_end, retest, run_if_possible
 from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.target import traits_for
@@ -55,7 +55,7 @@ class Judgement(NamedTuple):
 class AcceptedBugs:
     """The accepted bugs of one subject, by their files.  Make a new one when the subject's code may have changed."""
 
-    bugs: dict[str, Entry] = field(default_factory=dict)
+    bugs: dict[str, CorpusEntry] = field(default_factory=dict)
     _symptoms: dict[str, frozenset[Symptom]] = field(default_factory=dict)
     """What each bug that has been tested covers today.  That is nothing if it no longer shows."""
 
@@ -63,9 +63,9 @@ class AcceptedBugs:
         """Judge a run that has unexpected anomalies."""
         return self._judge(run, where, list(self.bugs))
 
-    def note_in(self, ledger: Ledger) -> None:
+    def add_to_ledger(self, ledger: Ledger) -> None:
         for file, bug in self.bugs.items():
-            ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted, covers=bug.cover.in_words())
+            ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted, covers=bug.cover.describe())
 
     def accepts(self, run: Result, where: RunTarget) -> bool:
         return bool(self.judge(run, where).file)
@@ -101,7 +101,7 @@ class AcceptedBugs:
     ) -> Judgement | None:
         """Run the plan again without the `kinds` of faults that the bug in `file` needs.  Return None if it passes."""
         plan = with_ordinary_faults(run)
-        removed = ", ".join(kind for kind in kinds if kind in kinds_in(plan))
+        removed = ", ".join(kind for kind in kinds if kind in fault_kinds_in(plan))
         note = f"without the faults that the accepted bug {file} needs: {removed}"
         plan = without_kinds(replace(plan, fitted=(*plan.fitted, note)), kinds)
         rest = run_if_possible(plan, where)
@@ -156,20 +156,20 @@ def has_refuted(passed: Result, failed: Result) -> bool:
     return judges.issuperset(result.checker for result in failed.verdict.results if result.anomalies)
 
 
-def _alone(bug: Entry) -> Entry:
+def _alone(bug: CorpusEntry) -> CorpusEntry:
     """Return the bug for a test in which only it can show: the plan before shrinking loses its other faults."""
     whole = bug.before_shrinking
     if whole is None:
         return bug
     if not is_reactive(whole):
-        whole = with_only_kinds(whole, kinds_in(bug.plan))
+        whole = with_only_kinds(whole, fault_kinds_in(bug.plan))
     checkers = {symptom.anomaly.partition("/")[0] for symptom in bug.cover.symptoms if symptom.has_line}
     checkers -= {check.name for check in bug.plan.checks}
     checks = (*bug.plan.checks, *(check for check in whole.checks if check.name in checkers))
     return replace(bug, plan=replace(bug.plan, checks=checks), before_shrinking=whole)
 
 
-def _symptoms_today(bug: Entry, run: Result) -> frozenset[Symptom]:
+def _symptoms_today(bug: CorpusEntry, run: Result) -> frozenset[Symptom]:
     """Return the symptoms of the bug's cover, with the causes that they have in this run of its schedule."""
     shown = symptoms_of(run.plan, run.verdict)
     today: set[Symptom] = set()

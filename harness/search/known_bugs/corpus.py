@@ -33,10 +33,10 @@ from harness.run.execution import Result, execute, store_outcome
 from harness.run.records.store import HISTORY, PLAN, VERDICT, RunDirectory, read_verdict, safe_name
 from harness.run.target import NOT_FIXED, predates_corrections, read_replay, where_to
 from harness.search.known_bugs.accepted import AcceptedBugs
+from harness.search.known_bugs.corpus_entry import CorpusEntry as CorpusEntry
+from harness.search.known_bugs.corpus_entry import best_evidence, entry_from_run, unexpected_anomalies
+from harness.search.known_bugs.corpus_entry import read_entry as read_entry
 from harness.search.known_bugs.find_cover import find_cover
-from harness.search.known_bugs.known_bug import Entry as Entry
-from harness.search.known_bugs.known_bug import best_evidence, entry_of_run, unexpected_anomalies
-from harness.search.known_bugs.known_bug import read_entry as read_entry
 from harness.search.known_bugs.retest import Retest, State, retest
 from harness.shrink.shrink import BUDGET_S
 from harness.shrink.smallest import AT_ONCE_S, SMALLEST, UNFINISHED, find_smallest
@@ -67,7 +67,7 @@ def keep(run: Path, bug: str, accepted: str = "") -> Path:
     where = read_replay(shown, backend=None, subject=None).where
     is_our_bug = where.subject is REFERENCE and project.root is None and in_checkout()
     folder = CORPUS if is_our_bug else project.corpus
-    entry = replace(entry_of_run(shown), subject=_subject_field(where.subject.file, project, folder))
+    entry = replace(entry_from_run(shown), subject=_subject_field(where.subject.file, project, folder))
     path = _file_for(entry, folder)
     if path.exists():
         require(bool(accepted), str(path), "", "is there already")
@@ -83,7 +83,7 @@ def accept(path: Path, reason: str, bug: str = "") -> None:
     entry, project = read_entry(path), find_project()
     entry = replace(entry, accepted=reason, bug=bug or entry.bug)
     _save(entry, path)  # the search for its cover may be interrupted
-    where = where_of(entry, path, project)
+    where = entry_target(entry, path, project)
     if not BACKENDS[where.backend].setup_obstacle(where.subject):
         _save(replace(entry, covers=find_cover(entry, where, project.campaigns()) or entry.covers), path)
 
@@ -96,8 +96,8 @@ def accepted_bugs(project: Project, subject: Subject) -> AcceptedBugs:
             if b'"accepted"' not in read_bytes(path):  # most files can be passed over without a check of their plans
                 continue
             entry = read_entry(path)
-            if entry.accepted and where_of(entry, path, project).subject.file == subject.file:
-                found[name_of(path)] = entry
+            if entry.accepted and entry_target(entry, path, project).subject.file == subject.file:
+                found[entry_name(path)] = entry
     return AcceptedBugs(found)
 
 
@@ -107,13 +107,13 @@ def corpus_folders(project: Project, subject: Path | None) -> list[Path]:
     return [project.corpus] if own is None or own.root == project.root else [project.corpus, own.corpus]
 
 
-def name_of(path: Path) -> str:
+def entry_name(path: Path) -> str:
     """Return what summaries call a file of the corpus.  That does not depend on the current directory."""
     return f"{path.resolve().parent.name}/{path.name}"
 
 
 def _subject_field(subject_file: Path | None, project: Project, folder: Path) -> str | None:
-    """Return `Entry.subject` for an entry in `folder`."""
+    """Return `CorpusEntry.subject` for an entry in `folder`."""
     projects_file = project.subject.resolve() if project.subject else None
     if subject_file == projects_file:
         return None
@@ -128,36 +128,40 @@ def measure(path: Path) -> Iterator[str]:
     if has_virtual_time(entry.backend) or entry.replays:
         return
     yield f"a run on real nodes may not repeat: {REPLAYS} replays measure how often it does (Ctrl-C keeps the file)"
-    where = where_of(entry, path, find_project())
+    where = entry_target(entry, path, find_project())
     problem = BACKENDS[where.backend].setup_obstacle(where.subject)
     if problem := problem or "; ".join(plan_obstacles(entry.plan, where.backend, where.subject)):
         yield f"not measured: {problem}"
         return
     for number in range(1, REPLAYS + 1):
         verdict = execute(entry.plan, backend=where.backend, subject=where.subject).verdict
-        shown = entry.is_shown(verdict)
+        shown = entry.is_reproduced_by(verdict)
         entry = replace(entry, replays=entry.replays + 1, shown=entry.shown + shown)
         _save(entry, path)
         if shown:
             yield f"  replay {number}: shows the bug"
         else:
             yield f"  replay {number}: does not show the bug ({verdict.validity})"
-    yield f"its test fails if one of {entry.runs} runs shows the bug; {_odds(entry)}"
+    yield f"its test fails if one of {entry.runs_per_test} runs shows the bug; {_odds(entry)}"
     if not entry.shown:
         yield "if you have fixed the bug already, delete that file, and keep the failure again with the old code"
 
 
-def caveat(entry: Entry, where: RunTarget = SIMULATOR) -> str | None:
+def caveat(entry: CorpusEntry, where: RunTarget = SIMULATOR) -> str | None:
     """Return one line about how little a pass of this entry proves; None if the run repeats exactly."""
     if has_virtual_time(entry.backend):
         return f"the bug {NOT_FIXED}" if predates_corrections(entry.plan, where) else None
-    return f"{entry.runs} runs on real nodes did not show the bug, which does not prove a fix; {_odds(entry)}"
+    return f"{entry.runs_per_test} runs on real nodes did not show the bug, which does not prove a fix; {_odds(entry)}"
 
 
-def _odds(entry: Entry) -> str:
+def _odds(entry: CorpusEntry) -> str:
     if not entry.replays:
         return "how often the bug repeats was not measured"
-    odds = f"in about {entry.miss(entry.runs):.0%} of the tests" if entry.shown else "most of the time, perhaps always"
+    odds = (
+        f"in about {entry.miss_probability(entry.runs_per_test):.0%} of the tests"
+        if entry.shown
+        else "most of the time, perhaps always"
+    )
     return f"{entry.shown} of {entry.replays} replays showed it when it was kept, so the unfixed bug passes {odds}"
 
 
@@ -180,7 +184,7 @@ def _smallest(run: Path, *, must_finish: bool) -> Path:
     return best_evidence(run)
 
 
-def _file_for(entry: Entry, folder: Path) -> Path:
+def _file_for(entry: CorpusEntry, folder: Path) -> Path:
     """Return the file that has this schedule already, or else a new one."""
     name = safe_name(f"{entry.plan.campaign}-{entry.anomalies[0].partition('/')[2]}")
     for number in count(1):
@@ -193,7 +197,7 @@ def _file_for(entry: Entry, folder: Path) -> Path:
     return path
 
 
-def _save(entry: Entry, path: Path) -> None:
+def _save(entry: CorpusEntry, path: Path) -> None:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with TemporaryDirectory(dir=path.parent) as folder:
@@ -204,7 +208,7 @@ def _save(entry: Entry, path: Path) -> None:
         raise BadInput(str(path), "", f"cannot be written: {error.strerror}") from None
 
 
-def _encoded(entry: Entry) -> bytes:
+def _encoded(entry: CorpusEntry) -> bytes:
     """What a person reads or edits comes before the plans.  The plan before shrinking is long, and has one line."""
     fields = msgspec.to_builtins(replace(entry, before_shrinking=None))
     fields["plan"] = fields.pop("plan")
@@ -254,7 +258,7 @@ def _keys_of(path: Path) -> set[str] | None:
     return set(content) if isinstance(content, dict) else {""}
 
 
-def where_of(entry: Entry, path: Path, project: Project) -> RunTarget:
+def entry_target(entry: CorpusEntry, path: Path, project: Project) -> RunTarget:
     """Return the backend and the subject that the entry in the file `path` is about.  Raises BadInput."""
     if entry.subject is not None:
         return where_to(entry.backend, path.parent / entry.subject if entry.subject else None)
@@ -268,7 +272,10 @@ def where_of(entry: Entry, path: Path, project: Project) -> RunTarget:
 
 
 def relapse(
-    entry: Entry, where: RunTarget = SIMULATOR, store: Path | None = None, shown: Callable[[Result], None] | None = None
+    entry: CorpusEntry,
+    where: RunTarget = SIMULATOR,
+    store: Path | None = None,
+    shown: Callable[[Result], None] | None = None,
 ) -> list[str]:
     """Run the plan of a known bug.  Return no lines if all of its runs pass, else an explanation.
 
@@ -281,24 +288,24 @@ def relapse(
     return retest_lines(entry, result, store)
 
 
-def retest_entry(entry: Entry, path: Path, where: RunTarget, accepted: AcceptedBugs, *, among: int = 1) -> Retest:
+def retest_entry(entry: CorpusEntry, path: Path, where: RunTarget, accepted: AcceptedBugs, *, among: int = 1) -> Retest:
     """Test the bug in the file `path`, which is one `among` so many.  Raises BadInput.
 
     Another bug that is `accepted` does not fail this test.
     """
     if entry.accepted:
-        accepted.bugs.setdefault(name_of(path), entry)  # an option may have named another subject
-        return accepted.retest(name_of(path), where)
+        accepted.bugs.setdefault(entry_name(path), entry)  # an option may have named another subject
+        return accepted.retest(entry_name(path), where)
     return retest(entry, where, partial(accepted.accepts, where=where), among=among)
 
 
-def retest_lines(entry: Entry, result: Retest, store: Path | None = None) -> list[str]:
+def retest_lines(entry: CorpusEntry, result: Retest, store: Path | None = None) -> list[str]:
     """Explain why the test of a known bug has not passed.  A real run that shows the bug is kept in `store`."""
     if result.state == "gone":
         return []
     lines = [f"{HEADLINES[result.state]}: {entry.bug}", *result.obstacles]
-    if about_nearby := result.about_nearby():
-        lines.append(about_nearby)
+    if describe_nearby := result.describe_nearby():
+        lines.append(describe_nearby)
     run = result.run
     if run is None:
         return lines

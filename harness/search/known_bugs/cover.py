@@ -49,17 +49,17 @@ class Cover(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def is_possible_in(self, plan: Plan) -> bool:
         """Whether the plan has the faults that the bug needs."""
-        kinds = kinds_in(plan)
+        kinds = fault_kinds_in(plan)
         return all(kinds.intersection(alternatives) for alternatives in self.faults)
 
-    def in_words(self) -> str:
+    def describe(self) -> str:
         """Return words such as "durability/lost-write under power loss or torn write"."""
         symptoms = _listed(map(str, self.symptoms), "and")
         if not self.faults:
             return f"{symptoms} under any fault or none"
         return f"{symptoms} under {', together with '.join(map(_kinds_in_words, self.faults))}"
 
-    def seems_to_have_resets(self) -> bool:
+    def seems_to_cover_resets(self) -> bool:
         """Whether its words about lost messages could be read to include a reset, which it does not cover."""
         return any(set(kinds).issuperset(LOST_OR_LATE) and kind_named("reset") not in kinds for kinds in self.faults)
 
@@ -76,7 +76,7 @@ def _listed(words: Iterable[str], conjunction: str) -> str:
     return f"{', '.join(first)} {conjunction} {last}" if first else last
 
 
-def kinds_of_faults(plan: Plan) -> list[tuple[str, ...]]:
+def kinds_per_fault(plan: Plan) -> list[tuple[str, ...]]:
     """Return the kinds of each fault, each once.  One fault may have several, as a slow and lossy link does.
 
     A network that is poor throughout counts as a loss.
@@ -85,8 +85,8 @@ def kinds_of_faults(plan: Plan) -> list[tuple[str, ...]]:
     return [kinds for kinds in dict.fromkeys([*fault_kinds(plan).values(), *of_network]) if kinds]
 
 
-def kinds_in(plan: Plan) -> set[str]:
-    return {kind for kinds in kinds_of_faults(plan) for kind in kinds}
+def fault_kinds_in(plan: Plan) -> set[str]:
+    return {kind for kinds in kinds_per_fault(plan) for kind in kinds}
 
 
 def with_implied(kinds: Collection[str]) -> list[str]:
@@ -117,7 +117,7 @@ def without_kinds(plan: Plan, kinds: Collection[str]) -> Plan:
 
 def with_only_kinds(plan: Plan, kinds: Collection[str]) -> Plan:
     """Return the plan with no other faults than those of these kinds, not even as the milder form of another."""
-    return without_kinds(plan, {*kinds_in(plan), KILL.shown, POWER_LOSS.shown}.difference(kinds))
+    return without_kinds(plan, {*fault_kinds_in(plan), KILL.shown, POWER_LOSS.shown}.difference(kinds))
 
 
 def _milder(planned: PlannedFault, kinds: Collection[str]) -> PlannedFault | None:

@@ -38,15 +38,15 @@ from harness.run.records.counted_work import WorkMeter
 from harness.run.target import with_changed_subject
 from harness.search.failures.signature import Symptom, symptoms_of
 from harness.search.known_bugs.accepted import with_ordinary_faults
+from harness.search.known_bugs.corpus_entry import CorpusEntry
 from harness.search.known_bugs.cover import (
     Cover,
-    kinds_in,
-    kinds_of_faults,
+    fault_kinds_in,
+    kinds_per_fault,
     with_implied,
     with_only_kinds,
     without_kinds,
 )
-from harness.search.known_bugs.known_bug import Entry
 from harness.search.known_bugs.nearby import Tries, nearby_schedules
 from harness.search.known_bugs.retest import run_if_possible
 from harness.search.known_bugs.substitutes import samples_by_kind, with_substitute
@@ -67,14 +67,14 @@ STEP_S = 60.0
 PROGRESS_EVERY_S = 10.0
 
 
-def find_cover(bug: Entry, where: RunTarget, campaigns: Iterable[Path]) -> Cover | None:
+def find_cover(bug: CorpusEntry, where: RunTarget, campaigns: Iterable[Path]) -> Cover | None:
     """Return the cover of a bug, or None if its schedule does not show it.  `campaigns` are the project's."""
     with state_of("which faults show the bug", every_s=PROGRESS_EVERY_S) as show_progress:
         return _Experiments(bug, where, show_progress).find_cover(campaigns)
 
 
 class _Experiments:
-    def __init__(self, bug: Entry, where: RunTarget, show_progress: Callable[[float, str], None]) -> None:
+    def __init__(self, bug: CorpusEntry, where: RunTarget, show_progress: Callable[[float, str], None]) -> None:
         self._bug, self._where, self._show_progress = bug, where, show_progress
         self._is_simulated = has_virtual_time(where.backend)
         self._runs = self._steps = 0
@@ -91,13 +91,13 @@ class _Experiments:
         plan = self._with_needed_faults(with_ordinary_faults(smallest))
         needs = _needs_of(plan)
         if not self._is_simulated:
-            return Cover(symptoms, [with_implied(sorted(kinds_in(plan)))] if needs else [])
+            return Cover(symptoms, [with_implied(sorted(fault_kinds_in(plan)))] if needs else [])
         plans = list(_plans_of(campaigns, self._where))
         self._begin_step()
         schedules = [plan]
         if self._bug.before_shrinking is not None:
             plans.insert(0, with_changed_subject(self._bug.before_shrinking, self._where)[0])
-            schedules += self._whole_schedule(plans[0], kinds_in(plan))
+            schedules += self._whole_schedule(plans[0], fault_kinds_in(plan))
         cover = Cover(symptoms, [self._with_alternatives(kinds, schedules, plans) for kinds in needs])
         self._begin_step()
         return replace(cover, symptoms=list(dict.fromkeys([*symptoms, *self._further_symptoms(cover, plans)])))
@@ -106,13 +106,13 @@ class _Experiments:
         """Return a run that shows the bug, with all the checkers of its campaign."""
         plan, _ = with_changed_subject(self._bug.plan, self._where)
         whole = self._bug.before_shrinking or plan
-        plans = [replace(plan, checks=whole.checks), plan] * self._bug.runs
+        plans = [replace(plan, checks=whole.checks), plan] * self._bug.runs_per_test
         runs = filter(None, map(self._run, plans))
-        return next((run for run in runs if self._bug.is_shown(run.verdict)), None)
+        return next((run for run in runs if self._bug.is_reproduced_by(run.verdict)), None)
 
     def _with_needed_faults(self, plan: Plan) -> Plan:
         """Return a plan that shows the bug with as few kinds of faults as possible."""
-        for kinds in kinds_of_faults(plan):
+        for kinds in kinds_per_fault(plan):
             first = self._run(without_kinds(plan, kinds))
             if first is None:
                 continue
@@ -163,7 +163,7 @@ class _Experiments:
     def _needing(self, cover: Cover, run: Result, symptoms: list[Symptom]) -> list[Symptom]:
         """Return those `symptoms` of the run that go with each of the bug's faults, and need no other fault."""
         plan = with_ordinary_faults(run)
-        other_kinds = kinds_in(plan).difference(*cover.faults)
+        other_kinds = fault_kinds_in(plan).difference(*cover.faults)
         alone = self._run(with_only_kinds(plan, cover.kinds)) if other_kinds else run
         if alone is None or not cover.is_possible_in(alone.plan if other_kinds else plan):
             return []
@@ -197,7 +197,7 @@ class _Experiments:
 def _needs_of(plan: Plan) -> list[list[str]]:
     """Return the kinds that can stand for each fault of the plan.  A loss and a partition make one list."""
     needs: list[list[str]] = []
-    for kinds in sorted(map(with_implied, kinds_of_faults(plan)), key=len):
+    for kinds in sorted(map(with_implied, kinds_per_fault(plan)), key=len):
         if not any(set(narrower).issubset(kinds) for narrower in needs):
             needs.append(kinds)
     return needs

@@ -1,7 +1,7 @@
 """What a timed sweep and a nightly run do before they try new seeds: they repeat the failures that are known.
 
 These are the bugs of the corpus, and the open failures of the store.  A search could otherwise be green only because
-its new seeds have missed a bug that it had found before.  `repeat_corpus` and `repeat_stored` go through them, and
+its new seeds have missed a bug that it had found before.  `replay_corpus` and `replay_stored` go through them, and
 this module has what the two share.  `retest` decides for each failure, and the ledger gets the results.
 
 The time for this must not drop a failure.  So it ends on time only once the search is red.  Otherwise it goes on for up
@@ -33,7 +33,7 @@ from harness.search.failures.stored_failures import StoredFailure, read_settled
 from harness.search.known_bugs.corpus import (
     accepted_bugs,
 )
-from harness.search.known_bugs.known_bug import BEFORE_SHRINKING, Entry
+from harness.search.known_bugs.corpus_entry import BEFORE_SHRINKING, CorpusEntry
 from harness.search.known_bugs.retest import Retest
 from harness.search.seeds.result_builder import seed_result
 from harness.search.summary.coverage import Coverage
@@ -64,7 +64,7 @@ class Findings:
             self.result = result
         self.lines += lines
 
-    def in_lines(self) -> list[str]:
+    def terminal_lines(self) -> list[str]:
         """Return the lines for a terminal."""
         if len(self.lines) == 1:
             return [f"{self.name}: {self.lines[0]}"]
@@ -81,7 +81,7 @@ class ReturnedBug(NamedTuple):
     where: RunTarget
 
 
-class FailingAgain(NamedTuple):
+class ReproducedFailure(NamedTuple):
     """A failure of the store that has shown again, as it is stored now."""
 
     stored: StoredFailure
@@ -105,22 +105,22 @@ class KnownFailures:
     only_backend: str | None = None
     takes_over: bool = False
     """Whether a failure that shows again is from now on only one of `store`, as from one nightly run to the next."""
-    corpus: dict[Path, Entry] = field(default_factory=dict)
+    corpus: dict[Path, CorpusEntry] = field(default_factory=dict)
     results: dict[Path, Retest] = field(default_factory=dict)
     """The subject's bugs in the corpus, and the results of those that have had their turn."""
     returned: list[ReturnedBug] = field(default_factory=list)
-    failing_again: list[FailingAgain] = field(default_factory=list)
+    reproduced: list[ReproducedFailure] = field(default_factory=list)
     not_fixed: set[str] = field(default_factory=set)
     """The fingerprints of failures that pass now, perhaps only because the simulator was corrected."""
     now_accepted: set[str] = field(default_factory=set)
     """The fingerprints of failures that have turned out to be accepted bugs."""
-    returned_too: list[StoredFailure] = field(default_factory=list)
+    reproduced_by_corpus: list[StoredFailure] = field(default_factory=list)
     """The failures of the store whose schedule the corpus has, too, and which have shown there."""
-    without_turn: list[StoredFailure] = field(default_factory=list)
+    untested: list[StoredFailure] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         self.accepted = accepted_bugs(self.project, read_subject(self.subject))
-        self.accepted.note_in(self.ledger)
+        self.accepted.add_to_ledger(self.ledger)
 
     def store_run(self, run: Result) -> Path:
         """Store a run, unless an earlier search has stored one with the same trace.  Raises BadInput."""
@@ -160,7 +160,7 @@ class KnownFailures:
             self.ledger.checks.append(Check(findings.name, findings.result, "; ".join(findings.lines)))
 
 
-def note_as_smallest(run: Path, bug: Entry, *, is_finished: bool) -> None:
+def note_as_smallest(run: Path, bug: CorpusEntry, *, is_finished: bool) -> None:
     """Make a stored run of the bug's smallest schedule its own smallest schedule, so that nothing shrinks it again."""
     if (run / SMALLEST).exists():
         return

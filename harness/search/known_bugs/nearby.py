@@ -84,7 +84,7 @@ def nearby_schedules(passed: Result, before_shrinking: Plan | None, tries: Tries
     if size(plan) > LONG_PLAN or is_reactive(plan):
         long += [Nearby(change, other) for change, other in _with_other_seeds(plan, WHOLE_RUNS)]
     else:
-        other_seeds = (Nearby(change, other) for change, other in variants(plan, OTHER_SEEDS))
+        other_seeds = (Nearby(change, other) for change, other in seed_variants(plan, OTHER_SEEDS))
         pairs = zip_longest(_at_other_times(plan, _latency_ns(passed)), other_seeds)
         short += [nearby for pair in pairs for nearby in pair if nearby is not None]
     if before_shrinking is not None:
@@ -174,7 +174,7 @@ def _with_later_seed(plan: Plan, by: int) -> Plan:
     return replace(plan, seed=(plan.seed + by) % (1 << 63))
 
 
-def variants(plan: Plan, count: int) -> Iterator[tuple[str, Plan]]:
+def seed_variants(plan: Plan, count: int) -> Iterator[tuple[str, Plan]]:
     """Yield plans with the same steps and times but other seeds, each with what differs in words.
 
     A seed decides who leads, while most steps name their nodes.  So each seed is tried with the nodes renumbered in a

@@ -15,12 +15,12 @@ from harness.search.known_bugs.corpus import (
     caveat,
     corpus_folders,
     entry_files,
-    name_of,
+    entry_name,
+    entry_target,
     other_files,
     retest_entry,
-    where_of,
 )
-from harness.search.known_bugs.known_bug import Entry, read_entry
+from harness.search.known_bugs.corpus_entry import CorpusEntry, read_entry
 from harness.search.known_bugs.known_failures import (
     KNOWN_BUGS,
     PROGRESS_EVERY_S,
@@ -38,7 +38,7 @@ from harness.support.progress import progress
 NAMES_SHOWN = 5
 
 
-def repeat_corpus(known: KnownFailures) -> Findings:
+def replay_corpus(known: KnownFailures) -> Findings:
     """Test each bug of the subject.  One that has returned gets a run in the store, and breaks its claims."""
     findings = Findings(KNOWN_BUGS)
     bugs, of_other_subjects = [], []
@@ -80,29 +80,29 @@ def _names(files: list[Path]) -> str:
     return f"{names} and {len(files) - NAMES_SHOWN} more" if len(files) > NAMES_SHOWN else names
 
 
-def _readable_bugs(known: KnownFailures, findings: Findings) -> Iterator[tuple[Path, Entry, RunTarget]]:
+def _readable_bugs(known: KnownFailures, findings: Findings) -> Iterator[tuple[Path, CorpusEntry, RunTarget]]:
     bundled = entry_files(CORPUS) if known.subject is None else []
     kept = [path for folder in corpus_folders(known.project, known.subject) for path in entry_files(folder)]
     for path in dict.fromkeys([*bundled, *kept]):
         try:
             bug = read_entry(path)
-            where = where_of(bug, path, known.project)
+            where = entry_target(bug, path, known.project)
         except BadInput as error:
             findings.add("failed", str(error))
         else:
             yield path, bug, where
 
 
-def _repeat_bug(known: KnownFailures, path: Path, bug: Entry, where: RunTarget, findings: Findings) -> bool:
+def _repeat_bug(known: KnownFailures, path: Path, bug: CorpusEntry, where: RunTarget, findings: Findings) -> bool:
     """Return whether the bug is gone."""
     result = known.results[path] = retest_entry(bug, path, where, known.accepted, among=len(known.corpus))
     if bug.accepted and result.state != "fails otherwise":
-        _take_accepted(known, name_of(path), result, where)
+        _take_accepted(known, entry_name(path), result, where)
         return False
     if result.state != "gone":
         _take_problem(known, bug, result, where, findings)
         return False
-    remarks = [remark for remark in (result.about_nearby(), caveat(bug, where)) if remark]
+    remarks = [remark for remark in (result.describe_nearby(), caveat(bug, where)) if remark]
     findings.add("passed", *(f"{path.stem}: {remark}" for remark in remarks))
     findings.is_partial |= predates_corrections(bug.plan, where)
     return True
@@ -118,9 +118,9 @@ def _take_accepted(known: KnownFailures, file: str, result: Retest, where: RunTa
         known.ledger.accepted[file].covers = NO_COVER
 
 
-def _take_problem(known: KnownFailures, bug: Entry, result: Retest, where: RunTarget, findings: Findings) -> None:
+def _take_problem(known: KnownFailures, bug: CorpusEntry, result: Retest, where: RunTarget, findings: Findings) -> None:
     headline = f"{HEADLINES[result.state]}: {bug.bug}"
-    details = [*result.obstacles, *filter(None, [result.about_nearby()])]
+    details = [*result.obstacles, *filter(None, [result.describe_nearby()])]
     if result.run is None or result.state == "unknown":
         findings.add("unknown", "; ".join([headline, *details]))
         return

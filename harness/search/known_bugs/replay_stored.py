@@ -24,13 +24,13 @@ from harness.search.failures.stored_failures import StoredFailure, open_failures
 from harness.search.known_bugs.corpus import (
     REPLAYS,
 )
-from harness.search.known_bugs.known_bug import Entry, entry_of_run, unexpected_anomalies
+from harness.search.known_bugs.corpus_entry import CorpusEntry, entry_from_run, unexpected_anomalies
 from harness.search.known_bugs.known_failures import (
     EARLIER_FAILURES,
     PROGRESS_EVERY_S,
-    FailingAgain,
     Findings,
     KnownFailures,
+    ReproducedFailure,
     has_own_steps,
     note_as_smallest,
     with_broken_claims,
@@ -43,8 +43,8 @@ from harness.support.progress import progress
 TO_GIVE_UP = "a stored failure keeps its own checks. If a campaign or a claim was wrong, remove the run's directory"
 
 
-def repeat_stored(known: KnownFailures, stores: Iterable[Path]) -> Findings:
-    """Call this after `repeat_corpus`, because the corpus has some of these failures, too."""
+def replay_stored(known: KnownFailures, stores: Iterable[Path]) -> Findings:
+    """Call this after `replay_corpus`, because the corpus has some of these failures, too."""
     findings = Findings(EARLIER_FAILURES)
     failures, unreadable, other_subjects = open_failures(stores, read_subject(known.subject))
     for line in unreadable:
@@ -53,13 +53,13 @@ def repeat_stored(known: KnownFailures, stores: Iterable[Path]) -> Findings:
     for newest in progress(failures, total=len(failures), what=EARLIER_FAILURES, every_s=PROGRESS_EVERY_S):
         for failure in (newest, *newest.duplicates):
             if not known.has_time(findings) and _result_in_corpus(known, failure) is None:
-                known.without_turn.append(failure)
+                known.untested.append(failure)
                 late.append(failure.plan.campaign)
                 break
             if not _is_closed(known, failure, findings, among=len(failures) if failure is newest else None):
                 break
-    if known.failing_again:
-        findings.lines.insert(0, f"{counted(len(known.failing_again), 'run')} of an earlier search failed again")
+    if known.reproduced:
+        findings.lines.insert(0, f"{counted(len(known.reproduced), 'run')} of an earlier search failed again")
         findings.lines.append(TO_GIVE_UP)
     if other_subjects:
         names = ", ".join(dict.fromkeys(other_subjects))
@@ -76,12 +76,12 @@ def _is_closed(known: KnownFailures, failure: StoredFailure, findings: Findings,
     try:
         result = _result_in_corpus(known, failure)
         if result is not None and result.state == "shows":
-            known.returned_too.append(failure)
+            known.reproduced_by_corpus.append(failure)
             return False
         if result is None and known.is_left_out(str(failure.run), where, findings):
-            known.without_turn.append(failure)
+            known.untested.append(failure)
             return False
-        bug = entry_of_run(failure.evidence, known.subject)
+        bug = entry_from_run(failure.evidence, known.subject)
         result = result or _retest(known, bug, where, among)
         return _take_result(known, failure, bug, result, findings, is_named=among is not None)
     except BadInput as error:
@@ -100,7 +100,7 @@ def _result_in_corpus(known: KnownFailures, failure: StoredFailure) -> Retest | 
     return None
 
 
-def _retest(known: KnownFailures, bug: Entry, where: RunTarget, among: int | None) -> Retest:
+def _retest(known: KnownFailures, bug: CorpusEntry, where: RunTarget, among: int | None) -> Retest:
     """A duplicate gets only its own schedule, because the nearby schedules of the newest run have passed."""
     if among is None:
         run = run_if_possible(bug.plan, where)
@@ -112,7 +112,13 @@ def _retest(known: KnownFailures, bug: Entry, where: RunTarget, among: int | Non
 
 
 def _take_result(
-    known: KnownFailures, failure: StoredFailure, bug: Entry, result: Retest, findings: Findings, *, is_named: bool
+    known: KnownFailures,
+    failure: StoredFailure,
+    bug: CorpusEntry,
+    result: Retest,
+    findings: Findings,
+    *,
+    is_named: bool,
 ) -> bool:
     """Return whether the failure is settled."""
     where = where_to(failure.backend, known.subject)
@@ -122,15 +128,15 @@ def _take_result(
     elif result.state == "gone":
         why = _gone(known, failure, result)
     elif result.run is None or result.state == "unknown":
-        _take_doubt(known, failure, result.about_nearby() or "its verdict is unknown", findings)
+        _take_doubt(known, failure, result.describe_nearby() or "its verdict is unknown", findings)
         return False
     elif result.nearby is None and (accepted := known.accepted.judge(result.run, where).file):
         known.now_accepted.add(failure.fingerprint)
         why = f"is the accepted bug {accepted}"
     else:
         stored = _renewed(known, failure, bug, result)
-        findings.add("failed", *([f"{_in_words(failure)}: {result.about_nearby()}"] if result.nearby else []))
-        _take_failing_again(known, stored, result.run, where)
+        findings.add("failed", *([f"{_in_words(failure)}: {result.describe_nearby()}"] if result.nearby else []))
+        _record_reproduced(known, stored, result.run, where)
         if known.takes_over and stored.run != failure.run:
             settle(failure.run, f"has failed again in {stored.run}")
         return False
@@ -148,7 +154,7 @@ def _gone(known: KnownFailures, failure: StoredFailure, result: Retest) -> str:
     if predates_corrections(failure.plan, where):
         known.not_fixed.add(failure.fingerprint)
         return NOT_FIXED
-    return f"no longer shows ({result.about_nearby()})" if result.tried else "no longer shows"
+    return f"no longer shows ({result.describe_nearby()})" if result.tried else "no longer shows"
 
 
 def _repeat_whole_run(known: KnownFailures, failure: StoredFailure, findings: Findings) -> None:
@@ -167,28 +173,28 @@ def _repeat_whole_run(known: KnownFailures, failure: StoredFailure, findings: Fi
     directory = RunDirectory.in_store(known.store, plan.campaign, plan.seed)
     store_outcome(outcome, directory)
     findings.add("failed")
-    _take_failing_again(known, read_failure(directory.path), outcome, where)
+    _record_reproduced(known, read_failure(directory.path), outcome, where)
 
 
 def _take_doubt(known: KnownFailures, failure: StoredFailure, why: str, findings: Findings) -> None:
-    known.without_turn.append(failure)
+    known.untested.append(failure)
     runs = " ".join(str(stored.run) for stored in (failure, *failure.duplicates))
     findings.add("unknown", f"{_in_words(failure)} could not be tested: {why}. To give it up, remove {runs}")
 
 
-def _take_failing_again(known: KnownFailures, stored: StoredFailure, outcome: Result, where: RunTarget) -> None:
+def _record_reproduced(known: KnownFailures, stored: StoredFailure, outcome: Result, where: RunTarget) -> None:
     """The run counts like any other failed run, as it does in the report's table of campaigns."""
-    if any(stored.run == other.stored.run for other in known.failing_again):
+    if any(stored.run == other.stored.run for other in known.reproduced):
         return
     run = with_broken_claims(outcome, where, stored.run, is_smallest=stored.evidence != stored.run)
     campaign = outcome.plan.campaign
     known.ledger.add(Judged(campaign, run))
     known.explain(stored.run, where, EARLIER_FAILURES, campaign)
     known.coverage.add(campaign, where, run)
-    known.failing_again.append(FailingAgain(stored, run, where))
+    known.reproduced.append(ReproducedFailure(stored, run, where))
 
 
-def _renewed(known: KnownFailures, failure: StoredFailure, bug: Entry, result: Retest) -> StoredFailure:
+def _renewed(known: KnownFailures, failure: StoredFailure, bug: CorpusEntry, result: Retest) -> StoredFailure:
     """Return the failure as this search's store has it.  Its evidence is always a run of today's subject."""
     assert result.run is not None
     is_unchanged = bug.trace_hash is not None and result.run.trace_hash == bug.trace_hash

@@ -31,7 +31,7 @@ from harness.plan.plan import Plan, PlannedOperation
 from harness.plan.workloads import BY_TYPE, WORKLOADS
 from harness.run.execution import Result, execute, meets
 from harness.run.target import with_changed_subject
-from harness.search.known_bugs.known_bug import Entry, unexpected_anomalies
+from harness.search.known_bugs.corpus_entry import CorpusEntry, unexpected_anomalies
 from harness.search.known_bugs.nearby import Nearby, Tries, nearby_schedules
 from harness.shrink.target import checker_of
 from harness.support.errors import BadInput
@@ -57,7 +57,7 @@ class Retest(NamedTuple):
     """The nearby schedules that ran, and those of them that had a verdict."""
     obstacles: tuple[str, ...] = ()
 
-    def about_nearby(self) -> str:
+    def describe_nearby(self) -> str:
         """Say what the nearby schedules have shown.  Return "" if none has run."""
         if self.nearby is not None:
             return f"its own schedule passes now, but it fails with {self.nearby.change}"
@@ -75,7 +75,9 @@ def nothing_is_accepted(_run: Result) -> bool:
     return False
 
 
-def retest(bug: Entry, where: RunTarget, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1) -> Retest:
+def retest(
+    bug: CorpusEntry, where: RunTarget, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1
+) -> Retest:
     """Run the schedule of a known failure, and what else it takes to say that it is gone.  Raises BadInput.
 
     It is one `among` so many failures that the command tests, which share a limit of nearby schedules.
@@ -91,9 +93,9 @@ def retest(bug: Entry, where: RunTarget, is_accepted: IsAccepted = nothing_is_ac
     if has_virtual_time(where.backend):
         return _in_simulator(bug, plan, where, is_accepted, among)
     result = Retest("gone")
-    for _ in range(bug.runs):
+    for _ in range(bug.runs_per_test):
         run = execute(plan, backend=where.backend, subject=where.subject)
-        if bug.is_shown(run.verdict):
+        if bug.is_reproduced_by(run.verdict):
             return Retest("shows", run)
         if result.state != "fails otherwise":
             result = _other_problem(run, is_accepted) or result
@@ -108,9 +110,9 @@ def stored_plan_obstacles(plan: Plan, where: RunTarget) -> list[str]:
     return obstacles
 
 
-def _in_simulator(bug: Entry, plan: Plan, where: RunTarget, is_accepted: IsAccepted, among: int) -> Retest:
+def _in_simulator(bug: CorpusEntry, plan: Plan, where: RunTarget, is_accepted: IsAccepted, among: int) -> Retest:
     own = execute(plan, backend=where.backend, subject=where.subject)
-    if bug.is_shown(own.verdict):
+    if bug.is_reproduced_by(own.verdict):
         return Retest("shows", own)
     must_pass = own
     if not unexpected_anomalies(plan, own.verdict) and came_to_its_end(own):
@@ -134,7 +136,7 @@ def _other_problem(run: Result, is_accepted: IsAccepted) -> Retest | None:
 
 
 def try_nearby(
-    bug: Entry, own: Result, where: RunTarget, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1
+    bug: CorpusEntry, own: Result, where: RunTarget, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1
 ) -> Retest:
     """Go on after `own`, a simulated run of the bug's schedule, has not shown it.  The first failed try ends this."""
     if bug.trace_hash is not None and own.trace_hash == bug.trace_hash:
@@ -152,17 +154,17 @@ def try_nearby(
         if not unexpected_anomalies(run.plan, run.verdict):
             judged += run.verdict.validity != "unknown"
         elif not is_accepted(run):
-            state: State = "shows" if bug.is_shown(run.verdict) else "fails otherwise"
+            state: State = "shows" if bug.is_reproduced_by(run.verdict) else "fails otherwise"
             return Retest(state, run, nearby, tried, judged + 1)
         else:  # an accepted bug has struck, which the checker of this bug may not mind
             judged += _has_passed_its_checkers(bug, run)
     return Retest("gone" if judged else "unknown", tried=tried, judged=judged)
 
 
-def _has_passed_its_checkers(bug: Entry, run: Result) -> bool:
+def _has_passed_its_checkers(bug: CorpusEntry, run: Result) -> bool:
     """Whether the checkers that once found the bug have judged this run, and have not found the bug."""
     decided = {result.checker for result in run.verdict.results if result.validity != "unknown"}
-    return not bug.is_shown(run.verdict) and decided.issuperset(map(checker_of, bug.anomalies))
+    return not bug.is_reproduced_by(run.verdict) and decided.issuperset(map(checker_of, bug.anomalies))
 
 
 def run_if_possible(plan: Plan, where: RunTarget, *, repeat: bool = True) -> Result | None:

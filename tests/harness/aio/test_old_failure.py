@@ -21,7 +21,7 @@ from harness.search.known_bugs import corpus
 
 SAMPLE = Path(__file__).with_name("old_failure")
 SUBJECT, PLAN = SAMPLE / "subject.toml", read_plan(SAMPLE / "plan.json")
-ENTRY = corpus.Entry("A write is lost.", ["durability/lost-write"], PLAN, str(SUBJECT))
+ENTRY = corpus.CorpusEntry("A write is lost.", ["durability/lost-write"], PLAN, str(SUBJECT))
 
 
 def test_a_replay_says_so(tmp_path, capsys):

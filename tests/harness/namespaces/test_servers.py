@@ -14,7 +14,7 @@ from harness.backends.local.processes import started_at
 from harness.explain.render import failing_anomalies
 from harness.run.records.store import read_verdict
 from harness.run.target import where_to
-from harness.search.known_bugs.corpus import Entry, relapse
+from harness.search.known_bugs.corpus import CorpusEntry, relapse
 from harness.support.errors import BadInput
 from tests.further_cases import nightly
 from tests.harness.backends.test_real_churn import anomalies, proofs
@@ -150,6 +150,6 @@ def test_a_failure_of_servers_is_shrunk_on_servers(tmp_path):
     assert (small.plan.operations, small.plan.faults, small.verdict.validity) == ((), (), "invalid")
     assert small.history.header.backend == "local" and (small.path / "history.jsonl").is_file()
 
-    entry = Entry("invents -1", failing_anomalies(small.verdict), small.plan, backend="local")
+    entry = CorpusEntry("invents -1", failing_anomalies(small.verdict), small.plan, backend="local")
     lines = relapse(entry, where_to("local", tmp_path / "subject.toml"), tmp_path / "again")
     assert read_verdict(Path(lines[-1].removeprefix("run: "))).validity == "invalid", "a real relapse is stored"

@@ -31,7 +31,7 @@ from harness.run.target import where_to
 from harness.search import timed_sweep
 from harness.search.failures.stored_failures import read_failure
 from harness.search.known_bugs.known_failures import Findings
-from harness.search.known_bugs.replay_stored import _take_failing_again
+from harness.search.known_bugs.replay_stored import _record_reproduced
 from harness.search.seeds.seed import run_seed
 from harness.search.seeds.skipped_runs import SKIPPED
 from harness.search.summary.coverage import Coverage
@@ -227,19 +227,19 @@ def test_a_canary_that_hangs_is_ended_and_red(tmp_path, monkeypatch):
 def test_the_terminal_the_title_and_the_table_have_one_number_of_runs(nightly, tmp_path, capsys, monkeypatch):
     """The store also has a repeated try, a skipped seed, and the replay of an earlier failure."""
 
-    def repeat_stored(known, stores):
+    def replay_stored(known, stores):
         campaign, where = parse_campaign(TINY.encode(), source="tiny"), where_to("sim", None)
         repeated, skipped = (run_seed(campaign, 901 + n, where, known.store, keep_all=True).kept for n in range(2))
         Path(repeated, RETRIED).write_text('{"number": 1, "reason": "outside-load"}')
         Path(skipped, SKIPPED).write_text("too few operations succeeded")
         replay = RunDirectory.in_store(known.store, "tiny", 900)
         outcome = execute(plan_for(campaign, 900, where, source="tiny"), directory=replay)
-        _take_failing_again(known, read_failure(replay.path), outcome, where)
+        _record_reproduced(known, read_failure(replay.path), outcome, where)
         return Findings("earlier failures", "failed", ["1 run failed again"])
 
     nightly(TINY)
     capsys.readouterr()
-    monkeypatch.setattr(night, "repeat_stored", repeat_stored)
+    monkeypatch.setattr(night, "replay_stored", replay_stored)
     nightly(TINY)
     runs = read_lines(tmp_path / "nights" / NIGHTS, Night)[-1].runs
     report = tmp_path / "nights" / "latest" / "report"

@@ -10,7 +10,7 @@ from harness.cli.parser import main
 from harness.nightly import night
 from harness.outcome.seed_result import left_out
 from harness.search import all_campaigns, sweep
-from harness.search.failures.triage import Shrunk
+from harness.search.failures.triage import ShrinkResult
 from harness.subjects.claims import claims_of
 from tests.harness.aio.programs_here import a_program, starting_with
 from tests.harness.outcome.outcomes import run
@@ -45,7 +45,7 @@ def project(tmp_path, monkeypatch):
 
 
 def keeps_nothing(*_):
-    return Shrunk("a fingerprint", "nowhere", 0.0)
+    return ShrinkResult("a fingerprint", "nowhere", 0.0)
 
 
 def explains_nothing(*_, **__):

@@ -9,4 +9,4 @@ from harness.search.known_bugs.cover import LOST_OR_LATE, Cover
     ("kinds", "is_unclear"), [([*LOST_OR_LATE], True), ([*LOST_OR_LATE, "reset"], False), (["power loss"], False)]
 )
 def test_a_cover_of_lost_messages_says_that_it_lacks_resets(kinds, is_unclear):
-    assert Cover(symptoms=[], faults=[kinds]).seems_to_have_resets() == is_unclear
+    assert Cover(symptoms=[], faults=[kinds]).seems_to_cover_resets() == is_unclear

@@ -10,7 +10,7 @@ from harness.fit.fit import SIMULATOR, RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.outcome.outcome import Judged
 from harness.plan.campaign import parse_campaign
-from harness.search.failures.triage import Shrunk
+from harness.search.failures.triage import ShrinkResult
 from harness.search.seeds.seed import SeedResult
 from harness.search.summary.coverage import NO_PEER_MESSAGES, Coverage
 from harness.search.work import CampaignProgress
@@ -53,8 +53,8 @@ def test_an_unknown_run_is_no_distinct_failure(validity, end, tmp_path):
     progress = CampaignProgress(parse_campaign(TINY.encode(), source="tiny"), SIMULATOR, iter(()))
     triage = triage_in(tmp_path)
     triage.totals.ledger.add(Judged("tiny", run_with(validity)))
-    triage.take(progress, run_with(validity))
-    triage.next_shrink(has_new_runs=True).then(Shrunk("a fingerprint", str(tmp_path), 1.0))
+    triage.add_run(progress, run_with(validity))
+    triage.next_shrink(has_new_runs=True).then(ShrinkResult("a fingerprint", str(tmp_path), 1.0))
     assert triage.totals.state().endswith(end)
 
 

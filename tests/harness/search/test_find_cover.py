@@ -12,8 +12,8 @@ from harness.plan.campaign import read_campaign
 from harness.plan.check import check_plan
 from harness.project import bundled
 from harness.run.target import where_to
-from harness.search.known_bugs.cover import Cover, kinds_in, with_only_kinds
-from harness.search.known_bugs.known_bug import read_entry
+from harness.search.known_bugs.corpus_entry import read_entry
+from harness.search.known_bugs.cover import Cover, fault_kinds_in, with_only_kinds
 from harness.support.errors import EXIT_INVALID, EXIT_VALID
 from tests.harness.search.test_known_failures import project as project
 
@@ -40,7 +40,7 @@ def test_a_plan_can_still_run_without_the_faults_that_its_cluster_was_set_up_for
     plan = plan_for(read_campaign(bundled()[campaign]), 1000, where, source=campaign)
     calm = with_only_kinds(plan, ())
     check_plan(calm, campaign)
-    assert calm.cluster != plan.cluster and not kinds_in(calm)
+    assert calm.cluster != plan.cluster and not fault_kinds_in(calm)
 
 
 def knhk(*arguments: str) -> int:

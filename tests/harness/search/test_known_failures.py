@@ -16,7 +16,7 @@ from harness.plan.stored_plan import read_plan
 from harness.run.target import where_to
 from harness.search import timed_sweep
 from harness.search.known_bugs import known_failures, nearby, retest
-from harness.search.known_bugs.known_bug import read_entry
+from harness.search.known_bugs.corpus_entry import read_entry
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.further_cases import nightly
 
@@ -328,7 +328,7 @@ def test_a_failure_that_only_looks_like_a_fixed_one_stays_red(project, monkeypat
     older = project.fail("kill", "keeps eight")
     newer = project.fail("kill", "forgets")
     monkeypatch.setattr("harness.search.failures.stored_failures._is_duplicate", lambda *_: True)
-    monkeypatch.setattr("harness.search.known_bugs.known_bug.plan_before_shrinking", lambda _: None)
+    monkeypatch.setattr("harness.search.known_bugs.corpus_entry.plan_before_shrinking", lambda _: None)
     project.build("keeps eight")
     (newer / "plan.json").write_text((newer / "smallest/plan.json").read_text())
     assert project.sweep() == EXIT_INVALID

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from checkers.verdict import Anomaly, Verdict, result
 from harness.run.execution import execute
-from harness.search.known_bugs import corpus, known_bug, retest
+from harness.search.known_bugs import corpus, corpus_entry, retest
 
 ENTRY = replace(corpus.read_entry(corpus.CORPUS / "halves-lost-write.json"), anomalies=["durability/lost-write"])
 REAL = replace(ENTRY, backend="local", subject="")
@@ -48,9 +48,9 @@ def test_replays_are_counted_and_decide_the_number_of_runs(runs, tmp_path):
     first, *_, last = corpus.measure(path)
     assert "may not repeat" in first and "2 of 5 replays" in last
     entry = corpus.read_entry(path)
-    assert (entry.shown, entry.replays, entry.runs) == (2, 5, 9)
+    assert (entry.shown, entry.replays, entry.runs_per_test) == (2, 5, 9)
     assert "does not prove a fix" in corpus.caveat(entry) and "about 4%" in corpus.caveat(entry)
-    assert (ENTRY.runs, corpus.caveat(ENTRY), REAL.runs) == (1, None, known_bug.RUNS_MAX)
+    assert (ENTRY.runs_per_test, corpus.caveat(ENTRY), REAL.runs_per_test) == (1, None, corpus_entry.RUNS_MAX)
 
 
 @pytest.mark.parametrize(

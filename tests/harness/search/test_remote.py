@@ -25,9 +25,9 @@ from harness.search.distributed import project_transfer as remote_project
 from harness.search.distributed import run_transfer as remote_parcel
 from harness.search.distributed.dask_worker import _Session
 from harness.search.distributed.project_files import project_files
-from harness.search.distributed.project_transfer import Mirror, pack_project
-from harness.search.distributed.run_transfer import pack_answer, unpack
-from harness.search.distributed.trial_run import Trial
+from harness.search.distributed.project_transfer import ProjectCopy, pack_project
+from harness.search.distributed.run_transfer import pack_response, unpack_response
+from harness.search.distributed.trial_run import TrialRun
 from harness.search.loops.workers import Inline
 from harness.search.seeds.seed import SeedResult
 from harness.search.work import CampaignProgress
@@ -85,7 +85,7 @@ def test_of_too_many_ignored_files_the_named_ones_go_first_and_a_huge_one_is_com
     assert names_in(sent) & {"server", "leftover", "tables"} == {"server"}
     write("target/tables", text="other")
     with pytest.raises(BadInput, match="target/tables is too large to send, and the worker has no equal file"):
-        Mirror(sent, tmp_path / "worker").enter()
+        ProjectCopy(sent, tmp_path / "worker").enter()
 
 
 def test_a_worker_gets_the_settings_but_not_the_machine_or_foreign_secrets(project, monkeypatch):
@@ -99,7 +99,7 @@ def test_a_worker_gets_the_settings_but_not_the_machine_or_foreign_secrets(proje
 
     of_worker = {"PATH": "/bin", "SHOP_MODE": "slow", "UNSET_HERE": "1", "GITHUB_TOKEN": "own", "GOROOT": "/usr"}
     monkeypatch.setattr(os, "environ", dict(of_worker))
-    Mirror(sent._replace(python_path=[]), project.parent / "worker").enter()
+    ProjectCopy(sent._replace(python_path=[]), project.parent / "worker").enter()
     assert {name: os.environ.get(name) for name in of_worker} == of_worker | {"SHOP_MODE": "fast", "UNSET_HERE": None}
 
 
@@ -130,8 +130,8 @@ def sent_back(tmp_path, *, passed):
     (run.nodes() / "data").write_text("d" * 40)
     (run.nodes() / "link").symlink_to(__file__)
     result = SeedResult(0, "invalid", passed, [], 1, 1, [f"run: {run.path}"], str(run.path))
-    parcel = pack_answer([result], there, {f"{there}/": f"{here}/"}, keep_all=False)
-    (result,) = unpack(parcel, partial(print, store=here))
+    parcel = pack_response([result], there, {f"{there}/": f"{here}/"}, keep_all=False)
+    (result,) = unpack_response(parcel, partial(print, store=here))
     return result, {file.name for file in here.rglob("*") if file.is_file()}
 
 
@@ -218,5 +218,5 @@ class Answers:
 )
 def test_only_a_trial_run_that_differs_twice_from_a_steady_client_refuses_a_worker(project, client, worker, is_refused):
     campaigns = [CampaignProgress.of(Path("c.toml"), where_to("sim", Path("subject.toml")), [0])]
-    difference = asyncio.run(Trial(campaigns, Answers(*client)).difference(Answers(*worker), "another kernel"))
+    difference = asyncio.run(TrialRun(campaigns, Answers(*client)).difference(Answers(*worker), "another kernel"))
     assert bool(difference) == is_refused

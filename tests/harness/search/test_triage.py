@@ -19,9 +19,9 @@ from harness.run.records.store import COUNTED, Counted
 from harness.search.failures import shrink_time
 from harness.search.failures import triage as triage_module
 from harness.search.failures.shrink_time import ShrinkTime
-from harness.search.failures.signature import Shape, Signature, Symptom
+from harness.search.failures.signature import FailureSignature, Shape, Symptom
 from harness.search.failures.stored_failures import StoredFailure
-from harness.search.failures.triage import NOT_COMPARED_MAX, Shrunk, Triage
+from harness.search.failures.triage import NOT_COMPARED_MAX, ShrinkResult, Triage
 from harness.search.summary.ending import problem_lines
 from harness.search.summary.results import SweepTotals
 from harness.search.work import CampaignProgress
@@ -51,7 +51,7 @@ class Sweep:
         self.triage = Triage(SweepTotals(), store, ShrinkTime(120.0, workers=1))
 
     def _read(self, run):
-        return StoredFailure(run, run, None, "sim", LOST, Signature(Symptom(LOST), shape=self.shapes[run]))
+        return StoredFailure(run, run, None, "sim", LOST, FailureSignature(Symptom(LOST), shape=self.shapes[run]))
 
     def fail(self, *kinds, campaign="a", anomalies=(LOST,), wall_s=0.1, **more):
         directory = self.store / campaign / f"run-{self.seeds}"
@@ -61,7 +61,7 @@ class Sweep:
         self.seeds += 1
         progress = CampaignProgress(parse_campaign(TINY.replace("tiny", campaign), source="x"), SIMULATOR, iter(()))
         self.triage.totals.ledger.add(Judged(campaign, run))
-        self.triage.take(progress, run)
+        self.triage.add_run(progress, run)
         return directory
 
     def shrink_next(self, result, seconds=0.0):
@@ -72,7 +72,7 @@ class Sweep:
         directory = Path(job.call.keywords["result"].kept)
         self.shapes[directory] = result
         self.now += seconds
-        job.then(Shrunk(LOST, str(directory), seconds))
+        job.then(ShrinkResult(LOST, str(directory), seconds))
         return job.seeds[0]
 
     def end(self):
@@ -115,7 +115,9 @@ def test_no_claim_holds_about_the_faults_of_a_failure_without_a_smallest_schedul
     run = sweep.fail("kill", "skew")
     if is_shrunk:
         without_faults = plan_for(parse_campaign(TINY, source="x"), 0, SIMULATOR, source="x")
-        stored = StoredFailure(run, run / "smallest", replace(without_faults, faults=()), "sim", LOST, Signature(None))
+        stored = StoredFailure(
+            run, run / "smallest", replace(without_faults, faults=()), "sim", LOST, FailureSignature(None)
+        )
         monkeypatch.setattr(triage_module, "read_failure", lambda _: stored)
     sweep.shrink_next(None)
     rows = {row.name: row for row in conclude(sweep.end().ledger).claims}

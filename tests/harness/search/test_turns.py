@@ -15,7 +15,7 @@ from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.reading import read_lines
 from harness.run.execution import execute
 from harness.run.records.store import COUNTED, Counted
-from harness.search.failures.triage import Shrunk
+from harness.search.failures.triage import ShrinkResult
 from harness.search.scheduling.redundant_campaigns import without_redundant
 from harness.search.scheduling.scheduler import next_campaign, unfinished_opening
 from harness.search.scheduling.time_shares import CLASSES
@@ -153,7 +153,7 @@ def fails_at_first(steps, campaign, seed, *_, **__):
 def shrinks(steps, **_):
     with steps.open("a") as file:
         file.write("shrink ")
-    return Shrunk("a fingerprint", str(steps.parent), 1.0)
+    return ShrinkResult("a fingerprint", str(steps.parent), 1.0)
 
 
 def test_each_other_campaign_runs_once_between_the_swarms_and_the_cheap_ones_first():

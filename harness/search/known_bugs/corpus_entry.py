@@ -22,7 +22,7 @@ from harness.plan.stored_plan import read_plan
 from harness.run.records.store import PLAN, VERDICT, read_trace_hash, read_verdict
 from harness.run.target import read_replay
 from harness.search.failures.signature import Symptom, symptoms_of
-from harness.search.known_bugs.cover import Cover, kinds_in, with_implied
+from harness.search.known_bugs.cover import Cover, fault_kinds_in, with_implied
 from harness.shrink.smallest import SMALLEST
 from harness.support.errors import require
 
@@ -32,7 +32,7 @@ RUNS_MIN, RUNS_MAX, MISS_MAX = 3, 10, 0.05
 """A test on real nodes has so many runs that it misses its bug with a probability of MISS_MAX, within these limits."""
 
 
-class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+class CorpusEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A known bug in one sentence, its anomalies, such as "durability/lost-write", and a plan that showed them.
 
     `subject` is None for the project's subject and "" for the reference mesh.  Otherwise it is the subject file,
@@ -60,18 +60,18 @@ class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
     before_shrinking: Plan | None = None
 
     @property
-    def runs(self) -> int:
+    def runs_per_test(self) -> int:
         """The number of runs of one test."""
         if has_virtual_time(self.backend):
             return 1
-        return next((runs for runs in range(RUNS_MIN, RUNS_MAX) if self.miss(runs) <= MISS_MAX), RUNS_MAX)
+        return next((runs for runs in range(RUNS_MIN, RUNS_MAX) if self.miss_probability(runs) <= MISS_MAX), RUNS_MAX)
 
     @property
     def cover(self) -> Cover:
         """What an acceptance covers.  Without `covers`, that is the bug's anomalies under any fault of its schedule."""
         if self.covers is not None:
             return self.covers
-        kinds = with_implied(sorted(kinds_in(self.plan)))
+        kinds = with_implied(sorted(fault_kinds_in(self.plan)))
         return Cover([*self._symptoms(), *map(Symptom, self.seen_with)], [kinds] if kinds else [])
 
     def _symptoms(self) -> list[Symptom]:
@@ -81,7 +81,7 @@ class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
         """The plan of a bug on real nodes has several checkers, and most of them give no causes."""
         return self.crash_places if len(self.plan.checks) == 1 or anomaly.startswith("crashes/") else []
 
-    def is_shown(self, verdict: Verdict) -> bool:
+    def is_reproduced_by(self, verdict: Verdict) -> bool:
         """Whether a run has one of the bug's anomalies.  A crash must be of the same kind, but may have moved."""
         shown = symptoms_of(self.plan, verdict)
         for own in self._symptoms():
@@ -90,14 +90,14 @@ class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
                 return True
         return False
 
-    def miss(self, runs: int) -> float:
+    def miss_probability(self, runs: int) -> float:
         """The probability that so many runs all miss the unfixed bug, by Laplace's rule of succession."""
         return prod((self.replays - self.shown + 1 + run) / (self.replays + 2 + run) for run in range(runs))
 
 
-def read_entry(path: Path) -> Entry:
+def read_entry(path: Path) -> CorpusEntry:
     """Read a known bug from a file of the corpus.  Raises BadInput."""
-    entry = decode(read_bytes(path), Entry, msgspec.json.decode, source=path.name, kind="an entry of the corpus")
+    entry = decode(read_bytes(path), CorpusEntry, msgspec.json.decode, source=path.name, kind="an entry of the corpus")
     check_plan(entry.plan, path.name)
     if entry.before_shrinking is not None:
         check_plan(entry.before_shrinking, f"{path.name}, before_shrinking")
@@ -119,7 +119,7 @@ def best_evidence(run: Path) -> Path:
     return run
 
 
-def entry_of_run(run: Path, subject: Path | None = None) -> Entry:
+def entry_from_run(run: Path, subject: Path | None = None) -> CorpusEntry:
     """Return the failure of exactly this stored run, without its subject.  Raises BadInput.
 
     `subject` is the subject file, if the caller knows it.
@@ -127,7 +127,7 @@ def entry_of_run(run: Path, subject: Path | None = None) -> Entry:
     plan, where, _ = read_replay(run, backend=None, subject=subject)
     verdict = read_verdict(run)
     anomalies = unexpected_anomalies(plan, verdict)
-    return Entry(
+    return CorpusEntry(
         f"{', '.join(anomalies)} in {plan.campaign}",
         anomalies,
         plan,
