@@ -16,7 +16,7 @@ from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import Plan
 from harness.run.records.store import HISTORY, PLAN, find, safe_name, stamp
-from harness.run.stop_at import look_into, set_up_ns
+from harness.run.stop_at import inspect_run, set_up_ns
 from harness.run.target import MAY_DIFFER, predates_corrections, read_replay
 from harness.search.recheck import stored_history
 from harness.support import confined
@@ -77,7 +77,7 @@ def time_ns(text: str) -> int:
 def _stop(plan: Plan, where: RunTarget, at_ns: int, folder: Path) -> tuple[History, View]:
     before_load_ns = set_up_ns(plan, where) if at_ns < 0 else 0
     require(at_ns >= -before_load_ns, OPTION, "", f"the run begins only at {seconds(-before_load_ns)}")
-    looked = look_into(plan, where, Look(at_ns, folder.resolve(), asks_runtimes=True, set_up_ns=before_load_ns))
+    looked = inspect_run(plan, where, Look(at_ns, folder.resolve(), asks_runtimes=True, set_up_ns=before_load_ns))
     if looked.view is None:
         why = f": {looked.problem}" if looked.problem else ""
         raise BadInput(OPTION, "", f"the run ends at {seconds(looked.ended_ns)}, before {seconds(at_ns)}{why}")

@@ -7,7 +7,7 @@ from checkers.words import counted
 from harness.dev.bench.ticks import CommitCost
 from harness.explain.ticks_table import times
 from harness.nightly.record import MachineLoad
-from harness.run.records.measured import FULL_FROM
+from harness.run.records.figures import BUSY_SHARE_MIN
 
 
 def full_machine(load: MachineLoad | None) -> str:
@@ -17,7 +17,7 @@ def full_machine(load: MachineLoad | None) -> str:
     when = []
     if load.full_runs:
         when.append(f"other load left no idle CPU in {load.full_runs} of {counted(load.real_runs, 'real run')}")
-    if load.beside_simulator >= FULL_FROM:
+    if load.beside_simulator >= BUSY_SHARE_MIN:
         when.append(f"other programs took {100 * load.beside_simulator:.0f} % of the CPUs from the simulator")
     if not when:
         return ""

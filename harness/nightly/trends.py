@@ -32,7 +32,7 @@ from harness.backends.registry import has_virtual_time
 from harness.plan.reading import read_lines
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import meets
-from harness.run.records.measured import FULL_FROM, had_full_machine, load_figures, main_figures, transport_of
+from harness.run.records.figures import BUSY_SHARE_MIN, had_busy_machine, load_figures, main_figures, transport_of
 from harness.run.records.store import COUNTED, HISTORY, PLAN, RETRIED, VERDICT, Counted, read_verdict
 from harness.search.recheck import stored_history
 from harness.search.seeds.skipped_runs import why_skipped
@@ -84,7 +84,7 @@ def night_figures(
         name = f"seeds a second, {sweep}"
         figures[name] = totals.rate
         full_share = totals.full_runs / totals.real_runs if totals.real_runs else beside_simulator
-        if full_share >= FULL_FROM:
+        if full_share >= BUSY_SHARE_MIN:
             disturbed.append(name)
 
     for name, readings in _readings(store).items():
@@ -108,7 +108,7 @@ def _readings(store: Path) -> dict[str, list[_Reading]]:
     for setting, of_run in (*_stored_runs(store), *_counted_runs(store)):
         for name, words in TRENDS.items():
             if name in of_run:
-                readings.setdefault(f"{words}: {setting}", []).append(_Reading(of_run[name], had_full_machine(of_run)))
+                readings.setdefault(f"{words}: {setting}", []).append(_Reading(of_run[name], had_busy_machine(of_run)))
     return readings
 
 

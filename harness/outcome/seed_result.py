@@ -12,7 +12,7 @@ from harness.outcome.listed import ListedTally
 from harness.outcome.oddities import Oddities
 from harness.outcome.protocols import ProtocolUse
 from harness.outcome.rules import RuleName, rule_named
-from harness.run.records.store import RETRY_WORDS, RetryReason
+from harness.run.records.store import RETRY_MESSAGES, RetryReason
 
 
 class Try(msgspec.Struct, frozen=True):
@@ -23,7 +23,7 @@ class Try(msgspec.Struct, frozen=True):
     kept: str | None
 
     def line(self) -> str:
-        return f"attempt {self.number} was retried, because {RETRY_WORDS[self.reason]}: {self.kept or 'not stored'}"
+        return f"attempt {self.number} was retried, because {RETRY_MESSAGES[self.reason]}: {self.kept or 'not stored'}"
 
 
 class SeedResult(msgspec.Struct, frozen=True):

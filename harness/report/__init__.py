@@ -2,5 +2,5 @@
 
 `stored` reads runs, `overview` compares them, `run_page` and `index_page` show them, and `write` writes all files.
 
-promises.py has the figures for the claims of a nightly run, from what `harness.run.records.measured` has stored.
+promises.py has the figures for the claims of a nightly run, from what `harness.run.records.figures` has stored.
 """

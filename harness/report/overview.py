@@ -27,7 +27,7 @@ from harness.report.promises import Promise, Sample, counted_sample, promises, s
 from harness.report.stored import NOT_RECORDED, StoredRun
 from harness.report.ticks import Ticks, ticks_of
 from harness.run.records.latencies import encoded_latencies
-from harness.run.records.store import COUNTED, RETRY_WORDS, Counted, Retried
+from harness.run.records.store import COUNTED, RETRY_MESSAGES, Counted, Retried
 from harness.search.distributed.search_record import read_record, record_files
 from harness.search.failures.stored_failures import read_settled
 from harness.search.seeds.skipped_runs import why_skipped
@@ -350,7 +350,7 @@ def tonight(trend: Trend) -> str:
 
 def repeated(retried: Retried) -> str:
     """Why another try followed a run."""
-    return f"attempt {retried.number} was retried, because {RETRY_WORDS[retried.reason]}"
+    return f"attempt {retried.number} was retried, because {RETRY_MESSAGES[retried.reason]}"
 
 
 def seen(failure: Failure, night: Compared | None) -> str:

@@ -1,7 +1,7 @@
 """Answers whether the runs of a nightly run kept three promises: convergence, quorum safety and tick budgets.
 
 The evidence for a promise is the figures of its checkers' valid results, and the evidence against it is their other
-results.  Stored runs and counted ones give both (`harness.run.records.measured`).
+results.  Stored runs and counted ones give both (`harness.run.records.figures`).
 
     broken      one of its checkers found an anomaly that the campaign does not expect
     unknown     one of its checkers could not decide a run
@@ -30,7 +30,7 @@ from harness.nightly.night_facts import why_ticks_are_missed
 from harness.nightly.record import Status as Status
 from harness.nightly.trends import Setting
 from harness.report.stored import StoredRun
-from harness.run.records.measured import UNKNOWN, main_figures, transport_of, unmet_checks
+from harness.run.records.figures import UNKNOWN, main_figures, transport_of, unmet_checks
 from harness.run.records.store import Counted
 
 STATUS_SIGNS: dict[Status, str] = {"broken": "✗", "unknown": "?", "not tested": "–", "partly": "◐", "kept": "✓"}

@@ -37,8 +37,8 @@ from harness.report.stored import (
     unknown_notes,
 )
 from harness.report.ticks import ticks_of, ticks_section
+from harness.run.records.figures import transport_of
 from harness.run.records.log import log_lines
-from harness.run.records.measured import transport_of
 from harness.run.records.store import HISTORY, LOG, NODES, PLAN, VERDICT, read_messages
 from harness.shrink.smallest import knhk
 from harness.support.errors import BadInput

@@ -31,7 +31,7 @@ from harness.run.records.store import (
     VERDICT,
     Retried,
     messages_if_readable,
-    verdict_in,
+    read_verdict_file,
 )
 from harness.search.recheck import stored_history
 from harness.shrink.smallest import SMALLEST, UNFINISHED, knhk
@@ -175,7 +175,7 @@ def run_to_keep(named: Path) -> Path:
     if (named / PLAN).is_file():
         return named
     for run in _judged_runs(named):
-        verdict = verdict_in(run / VERDICT)
+        verdict = read_verdict_file(run / VERDICT)
         if verdict.validity != "invalid":
             continue
         allowed = read_plan(run / PLAN).expect.allowed
@@ -228,7 +228,7 @@ def _retried(path: Path) -> Retried | None:
 def _verdict(path: Path) -> Verdict:
     if not path.is_file():
         return Verdict("unknown", [], ["the run has no verdict: it was interrupted, or still runs"])
-    return verdict_in(path)
+    return read_verdict_file(path)
 
 
 def _evidence(path: Path) -> Evidence | None:

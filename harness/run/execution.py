@@ -36,7 +36,7 @@ from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, liar_seats
 from harness.run.extra_runs.control_run import needs_control_run, record_control_run
 from harness.run.extra_runs.determinism import (
-    SAMPLE,
+    RERUN_EVERY,
     SparesDiffer,
     blame_spares,
     check_spares,
@@ -52,7 +52,7 @@ from harness.run.records.header import header_for
 from harness.run.records.histograms import latency_log
 from harness.run.records.log import log_lines
 from harness.run.records.recorder import HistoryFull, Recorder
-from harness.run.records.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
+from harness.run.records.store import RETRY_MESSAGES, Retried, RetryReason, RunDirectory
 from harness.subjects.sans_io.shared_state import SHARED_STATE, changed_variables
 from harness.subjects.subject import REFERENCE, Subject, class_of
 from harness.support.activity import doing, working_on
@@ -135,7 +135,7 @@ def until_decided(
             break
         if retried is not None:
             retried(Retried(number, reason))
-        say(f"{outcome.plan.campaign}: try {number}: {RETRY_WORDS[reason]}; running it again", file=sys.stderr)
+        say(f"{outcome.plan.campaign}: try {number}: {RETRY_MESSAGES[reason]}; running it again", file=sys.stderr)
         outcome = run()
     return outcome
 
@@ -321,7 +321,7 @@ def _needs_second_run(cluster: ForkedBackend, subject: Subject, verdict: Verdict
         return False
     if not cluster.must_repeat:
         return verdict.validity == "invalid"
-    return verdict.validity != "valid" or (sampled and cluster.plan.seed % SAMPLE == 0)
+    return verdict.validity != "valid" or (sampled and cluster.plan.seed % RERUN_EVERY == 0)
 
 
 def _record_second_run(

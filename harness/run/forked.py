@@ -21,12 +21,18 @@ from harness.plan.plan import Plan
 from harness.run.faults.nemesis import FaultObstacles
 from harness.run.records.recorder import Recorder
 from harness.run.runner import Runner
-from harness.run.stage import stage_of
 from harness.support.activity import doing
 
 if TYPE_CHECKING:
     from harness.backends.simulator.forked.remote import Remote
 
+_STAGES_AFTER_LOAD = {
+    "heal": "lifting the faults",
+    "quiesce": "waiting for the nodes to recover",
+    "final": "the final reads and writes",
+    "done": "stopping the nodes",
+}
+"""What the progress line says during each phase that follows the load."""
 _KINDS = get_args(Event)
 """An event travels as (its place here, its fields), which pickle handles five times faster than a struct."""
 
@@ -41,8 +47,20 @@ def run_plan(
     title: str = "",
 ) -> None:
     """Do what `Runner.run` does.  `title` stands before the stage of the run in the lines of progress."""
-    with doing(lambda: title + stage_of(recorder, plan.load_ns)):
+    with doing(lambda: title + _describe_stage(recorder, plan.load_ns)):
         _run_plan(plan, backend, recorder, obstacles_to, progress)
+
+
+def _describe_stage(recorder: Recorder, load_ns: int) -> str:
+    """Return how far the run has come, for the progress line."""
+    phase = recorder.last_phase
+    if phase is None:
+        return "starting the nodes"
+    if phase.phase != "load":
+        return _STAGES_AFTER_LOAD[phase.phase]
+    elapsed_ns = recorder.history.events[-1].t - phase.t
+    share_done = elapsed_ns / max(load_ns, 1)
+    return f"the load, {min(max(share_done, 0), 1):.0%} done"
 
 
 def _run_plan(

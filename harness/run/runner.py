@@ -9,8 +9,12 @@ from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from typing import Any, cast
 
+from msgspec.structs import replace
+
+from checkers.evidence.evidence import Evidence
 from checkers.exposure.warm_up import WARM_UP
-from checkers.history import Complete, Invoke, Outcome
+from checkers.history import Complete, History, Invoke, Outcome, Phase
+from checkers.service import latency
 from checkers.service.requests import MORE_LOAD
 from checkers.values.decisions import DECIDED
 from harness.backends.backend import Backend
@@ -29,7 +33,7 @@ from harness.run.faults.leader import LeaderTracker
 from harness.run.faults.nemesis import FaultObstacles, Faults
 from harness.run.load.clients import Clients
 from harness.run.load.decisions import Decisions
-from harness.run.load.more_load import needs_more_load
+from harness.run.records.latencies import options_of
 from harness.run.records.recorder import Recorder
 from harness.run.tasks import Future, spawn
 from harness.run.timetable import Timetable
@@ -137,7 +141,7 @@ class Runner:
 
     def _end_load_or_go_on(self, enough_ns: int) -> None:
         now = self.backend.now()
-        if not needs_more_load(self.recorder.history, now):
+        if not _needs_more_load(self.recorder.history, now):
             self.faults.load_is_over.set()
             return
         self.recorder.node(0, MORE_LOAD, now, now, 0, {})
@@ -176,3 +180,16 @@ class Runner:
             self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **asked))
             outcome = cast(Outcome, answer.outcome)
             self.recorder.record(Complete(op=number, t=now, outcome=outcome, value=answer.value, error=answer.error))
+
+
+def _needs_more_load(history: History, now: int) -> bool:
+    """Return whether a latency budget is missed so far, but so narrowly that chance could explain it.
+
+    The history is checked as if the load had ended at `now`.  If any budget is clearly missed, more requests would not
+    change the verdict.
+    """
+    evidence = Evidence(replace(history, events=[*history.events, Phase(phase="heal", t=now)]))
+    result = latency.check(evidence, options_of(evidence))
+    if not all(anomaly.data.get(latency.BY_CHANCE) for anomaly in result.anomalies):
+        return False
+    return any(figures.get(latency.BY_CHANCE) for figures in result.figures["budgets"])

@@ -26,7 +26,7 @@ from harness.run.records.recorder import HistoryFull, Recorder
 from harness.support.errors import LOG_FOLLOWS, FailedStart, HostError, RunBroken
 
 
-class Looked(NamedTuple):
+class Inspection(NamedTuple):
     """`view` is None if the run has ended before that moment.  `problem` then says why, unless it was simply over."""
 
     history: History
@@ -40,7 +40,7 @@ class _Stop(Exception):
     pass
 
 
-def look_into(plan: Plan, where: RunTarget, look: Look, *, goes_on: bool = False) -> Looked:
+def inspect_run(plan: Plan, where: RunTarget, look: Look, *, goes_on: bool = False) -> Inspection:
     """Run `plan` until the time of `look`, or with `goes_on` to its end.  No checker judges it.  Raises BadInput."""
     assert not (goes_on and look.asks_runtimes)
     backend, subject = where.backend, where.subject
@@ -63,12 +63,12 @@ def look_into(plan: Plan, where: RunTarget, look: Look, *, goes_on: bool = False
     try:
         run_plan(runnable, cluster, recorder, obstacles_to=partial(fault_obstacles, plan, backend, subject))
     except _Stop:
-        return Looked(recorder.history, views[0], look.at_ns, views[0].trace_hash)
+        return Inspection(recorder.history, views[0], look.at_ns, views[0].trace_hash)
     except (FailedStart, HistoryFull, RunBroken) as error:
         problem = str(error).removesuffix(LOG_FOLLOWS)
     except HostError as error:
         raise error.as_bad_input(plan.campaign, backend) from None
-    return Looked(recorder.history, views[0] if views else None, cluster.now(), cluster.trace_hash(), problem)
+    return Inspection(recorder.history, views[0] if views else None, cluster.now(), cluster.trace_hash(), problem)
 
 
 def set_up_ns(plan: Plan, where: RunTarget) -> int:
@@ -77,5 +77,5 @@ def set_up_ns(plan: Plan, where: RunTarget) -> int:
     Only a run can tell that, because the set-up lasts until all nodes are ready.
     """
     with TemporaryDirectory(prefix="knhk-look-") as folder:
-        history = look_into(plan, where, Look(0, Path(folder))).history
+        history = inspect_run(plan, where, Look(0, Path(folder))).history
     return -min((event.monotonic for event in history.events if isinstance(event, NodeEvent)), default=0)

@@ -73,7 +73,7 @@ def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Rep
     return Replay(plan, where, "; ".join(filter(None, [instead, about_changes])) or None)
 
 
-def with_raised_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
+def with_longer_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
     """Return the plan to run in place of a stored one, and a line for the user.
 
     If the subject's `deadline_s` was raised after the plan was made, the plan gets it.  Otherwise the stored plan
@@ -91,9 +91,9 @@ def with_raised_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None
 
 
 def with_changed_subject(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
-    """Do what `with_raised_deadline` does, and the same for the roles and for the other keys that a run may advise."""
+    """Do what `with_longer_deadline` does, and the same for the roles and for the other keys that a run may advise."""
     plan, about_roles = with_changed_roles(plan, where.subject)
-    plan, about_deadline = with_raised_deadline(plan, where)
+    plan, about_deadline = with_longer_deadline(plan, where)
     plan, about_others = with_changed_keys(plan, where.subject, where.backend)
     return plan, "; ".join(filter(None, [about_roles, about_deadline, *about_others])) or None
 

@@ -22,7 +22,7 @@ from harness.plan.reading import NO_MEMORY, require_memory_for
 from harness.project import find_project
 from harness.run.execution import meets
 from harness.run.records.header import contradiction
-from harness.run.records.store import HISTORY, VERDICT, read_verdict, verdict_in
+from harness.run.records.store import HISTORY, VERDICT, read_verdict, read_verdict_file
 from harness.shrink.smallest import SMALLEST
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, search_in
@@ -143,7 +143,7 @@ def _judge_one(path: Path, names: Sequence[str], imports: Imports) -> Judged:
         stored = path.with_name(VERDICT)
         before = None
         if stored.is_file() and not names:
-            before = verdict_in(stored).validity
+            before = read_verdict_file(stored).validity
     except BadInput as error:
         return Judged(path.parent, error=str(error))
     # The expected verdict is that of all checkers together.

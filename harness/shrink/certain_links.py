@@ -19,7 +19,7 @@ from faults.planned import PlannedFault
 from faults.words import ONE_LINK
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.run.records.log import load_begins
+from harness.run.records.log import load_start_of
 from harness.shrink.clues import cited_operations, first_anomaly
 from harness.shrink.target import traits_for
 
@@ -47,7 +47,7 @@ def _times_of_cited(plan: Plan, run: Result, target: str) -> dict[int, int]:
     for op in cited_operations(run, first_anomaly(run, target)):
         is_answered_read = op.ok and (op.object, op.action) in reads
         at_ns = op.end_ns if is_answered_read else op.start_ns
-        times[op.invoke.op] = min(at_ns - load_begins(run.history), plan.load_ns - 1)
+        times[op.invoke.op] = min(at_ns - load_start_of(run.history), plan.load_ns - 1)
     return times
 
 

@@ -22,7 +22,7 @@ from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, PlannedOperation, nodes_under
 from harness.plan.steps import with_core
 from harness.run.execution import Result
-from harness.run.records.log import load_begins
+from harness.run.records.log import load_start_of
 from harness.shrink.other_leader import turned
 from harness.shrink.simpler import LOAD_NS_MIN
 
@@ -69,7 +69,7 @@ def only_cited(plan: Plan, run: Result, anomalies: Iterable[Anomaly]) -> Iterato
     They begin when they did in the run, because the operations for which their clients waited are gone.
     """
     for anomaly in anomalies:
-        times = {op.invoke.op: op.start_ns - load_begins(run.history) for op in cited_operations(run, anomaly)}
+        times = {op.invoke.op: op.start_ns - load_start_of(run.history) for op in cited_operations(run, anomaly)}
         if times:
             cited = (replace(op, at_ns=times[op.id]) for op in plan.operations if op.id in times)
             yield replace(plan, operations=tuple(cited))
@@ -81,7 +81,7 @@ def until_anomaly(plan: Plan, run: Result, target: str) -> Plan:
     if anomaly is None:
         return plan
     last_line = max([*anomaly.events, *(op.completed_at for op in cited_operations(run, anomaly))])
-    anomaly_ns = max(0, run.history.events[last_line - FIRST_LINE].t - load_begins(run.history))
+    anomaly_ns = max(0, run.history.events[last_line - FIRST_LINE].t - load_start_of(run.history))
     is_simulated = bool(run.trace_hash)
     end_ns = anomaly_ns + (MILLISECOND if is_simulated else AFTER_ANOMALY_NS)
     if end_ns >= plan.load_ns:
@@ -136,7 +136,7 @@ def only_its_transactions(plan: Plan, run: Result, target: str) -> Iterator[Plan
     cycles = (anomaly for anomaly in named if "cycle" in anomaly.data or "transactions" in anomaly.data)
     proofs = [cited_operations(run, anomaly) for anomaly in islice(cycles, CYCLES_MAX)]
     sent = _sent(run).values()
-    load_start_ns = load_begins(run.history)
+    load_start_ns = load_start_of(run.history)
     with_overlapping = [[op for op in sent if _overlaps_any(op, proof)] for proof in proofs]
     for kept in [*proofs, *with_overlapping]:
         times = {op.invoke.op: min(op.start_ns - load_start_ns, plan.load_ns - 1) for op in kept}
@@ -176,7 +176,7 @@ def final_reads_as_steps(plan: Plan, run: Result, target: str) -> Plan:
     final_reads = [op for op in cited if op.invoked_at > heal_line and op.object in types and op.ok]
     if not final_reads:
         return plan
-    load_start_ns = load_begins(run.history)
+    load_start_ns = load_start_of(run.history)
     heal_ns = run.history.events[heal_line - FIRST_LINE].t - load_start_ns
 
     def ending_at_heal(fault: PlannedFault) -> PlannedFault:
@@ -211,7 +211,7 @@ def as_clients_sent(plan: Plan, run: Result, target: str) -> Plan:
     last_cited = max((op.completed_at for op in cited), default=None)
     in_turns = {entry.name for entry in plan.objects if workload_of(entry).turn}
     sent = _sent(run)
-    load_start_ns = load_begins(run.history)
+    load_start_ns = load_start_of(run.history)
 
     def as_sent(planned: PlannedOperation) -> PlannedOperation:
         op = sent[planned.id]
@@ -256,7 +256,7 @@ def _as_it_hit(planned: PlannedFault, plan: Plan, run: Result) -> PlannedFault |
     injected = next(events, None)
     if injected is None or injected.entry is None:
         return None
-    at_ns = injected.t - load_begins(run.history)
+    at_ns = injected.t - load_start_of(run.history)
     if at_ns >= plan.load_ns:
         return None
     # The history says what the fault has hit, but not who led.  So each node is tried as the leader.

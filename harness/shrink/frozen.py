@@ -23,7 +23,7 @@ from harness.plan.plan import Plan, PlannedOperation
 from harness.run.faults.nemesis import PLANNED_FAULT_KEY
 from harness.run.reactive.ambush.requests import CLIENT_PREFIX
 from harness.run.reactive.scenes.requests import CLIENT_PREFIXES
-from harness.run.records.log import load_begins
+from harness.run.records.log import load_start_of
 from harness.shrink.http_steps import as_steps, stands_for_hits
 
 
@@ -45,7 +45,7 @@ def frozen(plan: Plan, history: History) -> Plan:
 
 def _with_early_requests(plan: Plan, history: History) -> Plan:
     """A reactive fault may have sent planned requests before their times."""
-    load_start_ns = load_begins(history)
+    load_start_ns = load_start_of(history)
     sent_at = {event.op: event.t - load_start_ns for event in history.events if isinstance(event, Invoke)}
     operations = (replace(op, at_ns=min(op.at_ns, sent_at.get(op.id, op.at_ns))) for op in plan.operations)
     return replace(plan, operations=tuple(operations))
@@ -56,7 +56,7 @@ def _with_true_load(plan: Plan, history: History) -> Plan:
     ends = (event.t for event in history.events if isinstance(event, FaultEvent) and ENDS_LOAD in event.evidence)
     if (end_ns := next(ends, None)) is None:
         return plan
-    load_ns = end_ns - load_begins(history)
+    load_ns = end_ns - load_start_of(history)
     operations = tuple(op for op in plan.operations if op.at_ns < load_ns)
     faults = (planned for planned in plan.faults if not isinstance(planned.start, At) or planned.start.at_ns < load_ns)
     return replace(plan, load_ns=load_ns, operations=operations, faults=tuple(faults))
@@ -66,7 +66,7 @@ def _lies(plan: Plan, history: History) -> list[PlannedFault]:
     """A lie waits for its message until the heal, because that message moves when other steps are deleted."""
     faults = [event for event in history.events if isinstance(event, FaultEvent)]
     lifted_at = {event.fault: event.begun or event.t for event in faults if event.stage == "lifted"}
-    load_start_ns = load_begins(history)
+    load_start_ns = load_start_of(history)
     lies = []
     for event in history.events:
         if not (isinstance(event, NodeEvent) and event.name == LIED and "planned" in event.data):
@@ -87,7 +87,7 @@ def _faults(plan: Plan, history: History) -> Iterator[PlannedFault]:
     lifted_at = {event.fault: event.begun or event.t for event in events if event.stage == "lifted"}
     # The duration of a fault begins when it is in force.  That takes a while for SIGTERM and for an operator's action.
     in_force_at = {event.fault: event.t for event in reversed(events) if event.stage == "observed"}
-    load_end_ns = load_begins(history) + plan.load_ns
+    load_end_ns = load_start_of(history) + plan.load_ns
     for event in events:
         if PLANNED_FAULT_KEY not in event.evidence or event.t >= load_end_ns:
             continue
@@ -100,7 +100,7 @@ def _faults(plan: Plan, history: History) -> Iterator[PlannedFault]:
 def _operations(plan: Plan, history: History) -> Iterator[PlannedOperation]:
     types = {entry.name: entry.type for entry in plan.objects}
     planned_ids = {op.id for op in plan.operations}
-    load_start_ns = load_begins(history)
+    load_start_ns = load_start_of(history)
     for event in history.events:
         if (
             isinstance(event, Invoke)

@@ -15,7 +15,7 @@ from checkers.history import History, NodeEvent
 from faults.kinds.http_error import HttpError
 from faults.middlebox.http_choice import HIT, HITS_TOLD_MAX
 from faults.planned import At, PlannedFault
-from harness.run.records.log import load_begins
+from harness.run.records.log import load_start_of
 
 
 def stands_for_hits(planned: PlannedFault) -> bool:
@@ -34,7 +34,7 @@ def as_steps(planned: PlannedFault, history: History) -> Iterator[PlannedFault]:
         return
     hits.sort(key=_call_of)  # the sort is stable, so each call's hits keep the order of their times
     rows = [list(row) for _, row in groupby(hits, key=lambda hit: (_call_of(hit), hit.data["gets"]))]
-    load_start_ns = load_begins(history)
+    load_start_ns = load_start_of(history)
     steps = []
     for number, (row, next_row) in enumerate(pairwise([*rows, []])):
         caller, server, route = _call_of(row[0])

@@ -4,7 +4,7 @@ The bundled campaigns with such a check also get their load from the file.  Thei
 
     warm-up | calm | the campaign's faults | the time to recover | calm again | more calm load, if needed
 
-The last part runs only if a budget is missed so far, and chance can explain that (`harness.run.load.more_load`).
+The last part runs only if a budget is missed so far, and chance can explain that (`harness.run.runner`).
 
 A budget that says no `recovers_within_s` gets a time in which any correct subject recovers, so that only latency that
 stays high breaks it.  A burst or a fault leaves a backlog.  A subject that can serve a quarter more than its rate works

@@ -22,7 +22,7 @@ from harness.backends.registry import has_virtual_time
 from harness.plan.custom import checkers_named, workload_of
 from harness.plan.limits import SECOND
 from harness.plan.plan import LongWait, Plan
-from harness.run.after_heal.awaited import judges_of
+from harness.run.after_heal.missing_writes import judges_of
 from harness.run.after_heal.observer import PAUSES_IN_WAIT, Observer
 from harness.run.tasks import Future, sleep
 

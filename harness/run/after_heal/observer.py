@@ -1,7 +1,7 @@
 """The harness's own client.  After the heal it waits until the core nodes are equal, and does the final reads.
 
 Until the deadline, equal nodes are not enough: they must also show each acknowledged write
-(`harness.run.after_heal.awaited`).  If such writes are still arriving at the deadline, the subject is working off a
+(`harness.run.after_heal.missing_writes`).  If such writes are still arriving at the deadline, the subject clears a
 backlog of our load.  That shows no loss, so the deadline begins again, at most BACKLOGS_MAX times.  The same holds
 while the subject answers requests of the load that have timed out, or reads of ours that have waited behind these.
 Only an asyncio program shows such late answers.  For a server, the harness cannot see them.
@@ -35,8 +35,8 @@ from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.members import CHECK, MEMBERS
 from harness.plan.network import poor_links
 from harness.plan.plan import Plan, Quiet, nodes_under
-from harness.run.after_heal.awaited import lacks_writes
 from harness.run.after_heal.drain import drain, drain_early
+from harness.run.after_heal.missing_writes import lacks_writes
 from harness.run.load.clients import Number
 from harness.run.load.survey import Survey
 from harness.run.records.recorder import Recorder

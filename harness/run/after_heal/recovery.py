@@ -39,7 +39,7 @@ from harness.plan.steps import planned_fault
 from harness.run.after_heal.new_requests import new_write, reads_of
 from harness.run.after_heal.observer import PAUSES_IN_WAIT, Observer
 from harness.run.after_heal.repeated_load import RepeatedLoad, Series
-from harness.run.after_heal.spare_stock import stocks_of
+from harness.run.after_heal.spare_operations import stocks_of
 from harness.run.after_heal.worker_turns import WorkerTurns
 from harness.run.faults.nemesis import Faults, Injection
 from harness.run.tasks import Future, sleep

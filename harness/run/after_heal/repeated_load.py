@@ -30,7 +30,7 @@ from harness.plan.custom import workload_of
 from harness.plan.plan import Plan
 from harness.plan.workloads import BY_TYPE
 from harness.plan.workloads.workload import NEW_NUMBER, Draft
-from harness.run.after_heal.spare_stock import Stock, Stocks, stocks_of
+from harness.run.after_heal.spare_operations import Stock, Stocks, stocks_of
 from harness.run.tasks import sleep
 from harness.support.named import is_reference
 

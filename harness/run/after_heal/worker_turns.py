@@ -38,7 +38,7 @@ from harness.plan.plan import byzantine_seats, nodes_under
 from harness.run.after_heal.long_wait import Patience
 from harness.run.after_heal.new_requests import new_write, reads_of
 from harness.run.after_heal.observer import PAUSES_IN_WAIT, Observer
-from harness.run.after_heal.spare_stock import Stocks
+from harness.run.after_heal.spare_operations import Stocks
 from harness.run.faults.nemesis import Faults
 from harness.run.tasks import Future, sleep
 from harness.subjects.roles import KEEP_AWAY

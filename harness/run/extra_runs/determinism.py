@@ -17,10 +17,10 @@ from harness.run.records.recorder import Recorder
 from harness.support.errors import HostError, RunBroken
 
 SECOND_RUN = "a second run, to see whether it repeats: "
-SAMPLE = 10
+RERUN_EVERY = 10
 """Of the valid runs, those with a seed that is a multiple of this are repeated."""
-AGREEMENTS, RARE_SAMPLE = 2, 50
-"""When so many second runs have agreed, a timed sweep repeats only one valid run in RARE_SAMPLE."""
+MATCHING_RERUNS_MIN, RARE_RERUN_EVERY = 2, 50
+"""When so many second runs have agreed, a timed sweep repeats only one valid run in RARE_RERUN_EVERY."""
 
 
 class SparesDiffer(Exception):

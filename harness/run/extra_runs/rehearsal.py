@@ -75,12 +75,14 @@ def problem_of(rehearsal: JudgedRun, harm: str = "") -> str | None:
         return errors[0]
     found = findings_of(rehearsal)
     if harm := _harm_in(rehearsal) or harm:
-        cause = f"sign changes {kinds(found.altered)}" if found.altered else "encode does not undo decode"
+        cause = f"sign changes {quote_kinds(found.altered)}" if found.altered else "encode does not undo decode"
         return f"{cause}, and peers do not accept them ({harm})"
     if found.signed and not found.has_sent_signature:
-        return f"sign gives {kinds(found.signed)} other signatures than the node does, and no peer has accepted one"
+        return (
+            f"sign gives {quote_kinds(found.signed)} other signatures than the node does, and no peer has accepted one"
+        )
     if not found.signed and 2 * len(found.with_signature) > len(found.kinds):
-        return f"sign does not renew the signature in {kinds(found.with_signature)}, so peers accept no lie"
+        return f"sign does not renew the signature in {quote_kinds(found.with_signature)}, so peers accept no lie"
     return None
 
 
@@ -99,5 +101,5 @@ def _harm_in(run: JudgedRun) -> str:
     return "" if any(op.ok for op in writes or requests) else "no write succeeds"
 
 
-def kinds(names: Iterable[str]) -> str:
+def quote_kinds(names: Iterable[str]) -> str:
     return clip(", ".join(f'"{name}"' for name in sorted(names)), 160)

@@ -29,7 +29,7 @@ def node_events(history: History, *names: str) -> list[tuple[int, NodeEvent]]:
     return [(number, event) for number, event in numbered if type(event) is NodeEvent and event.name in names]
 
 
-def load_begins(history: History) -> int:
+def load_start_of(history: History) -> int:
     return next((event.t for event in history.events if isinstance(event, Phase) and event.phase == "load"), 0)
 
 
@@ -37,7 +37,7 @@ def read_log(history: History) -> list[Line]:
     """An event may be recorded late, so its time comes from the node's monotonic clock."""
     events = node_events(history, "log", MORE_LINES, "exception", "deadlock", "clock")
     lines: list[Line] = []
-    zero = load_begins(history) + next((event.monotonic - event.t for _, event in events if event.name == "clock"), 0)
+    zero = load_start_of(history) + next((event.monotonic - event.t for _, event in events if event.name == "clock"), 0)
     for number, event in events:
         if event.name == MORE_LINES:
             lines += _more_lines(event, number, zero)

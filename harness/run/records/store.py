@@ -51,7 +51,7 @@ _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
 
 RetryReason = Literal["outside-load", "anomaly-not-shown", "neighbours"]
-RETRY_WORDS: dict[RetryReason, str] = {
+RETRY_MESSAGES: dict[RetryReason, str] = {
     "outside-load": "load from outside the run made the nodes late",
     "anomaly-not-shown": "the expected anomaly did not show",
     "neighbours": "other runs on the machine may have made the nodes late",
@@ -206,7 +206,7 @@ def remove_run(path: Path) -> None:
 class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A run that is not stored: it has passed, or a stored run with this `fingerprint` shows the same failure.
 
-    `figures` and `unmet` are those of `harness.run.records.measured`, and `latencies` those of
+    `figures` and `unmet` are those of `harness.run.records.figures`, and `latencies` those of
     `harness.run.records.latencies`.  `subject` is None in lines of 5ee419d.
     `untested` names the checkers and actions that the run did not test.  It is None in lines of 3c86468 and before.
     `transport` is empty if the nodes used none of ours.  It is None in lines of 249b50c and before.
@@ -345,10 +345,10 @@ def read_trace_hash(run: Path) -> str | None:
 
 def read_verdict(run: Path) -> Verdict:
     """Read the verdict of a stored run.  Raises BadInput."""
-    return verdict_in(find(run, VERDICT))
+    return read_verdict_file(find(run, VERDICT))
 
 
-def verdict_in(path: Path) -> Verdict:
+def read_verdict_file(path: Path) -> Verdict:
     """Read the file of a verdict, of any release.  Raises BadInput."""
     stored = read_bytes(path)
     verdict = decode(stored, Verdict, msgspec.json.decode, source=str(path), kind="a verdict")

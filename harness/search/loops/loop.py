@@ -40,8 +40,8 @@ from harness.fit.fit import RunTarget
 from harness.outcome.outcome import LeftOut, Lost, WhyLost, outcome_of
 from harness.outcome.rules import RULES, tries_of
 from harness.outcome.seed_result import SeedResult, left_out
-from harness.run.extra_runs.determinism import AGREEMENTS
-from harness.run.records.measured import had_full_machine
+from harness.run.extra_runs.determinism import MATCHING_RERUNS_MIN
+from harness.run.records.figures import had_busy_machine
 from harness.search.distributed.dask_client import dask_workers
 from harness.search.loops.workers import (
     FINISH_S,
@@ -252,7 +252,7 @@ class Loop:
             count=not work.is_open_ended,
             stop_early=True,
             accepted=progress.accepted,
-            seems_deterministic=work.is_open_ended and self._agreements >= AGREEMENTS,
+            seems_deterministic=work.is_open_ended and self._agreements >= MATCHING_RERUNS_MIN,
         )
         return Job(progress, seeds, call)
 
@@ -394,7 +394,7 @@ class Loop:
         totals.coverage.add(progress.campaign.name, progress.where, run)
         if not has_virtual_time(progress.where.backend):
             totals.real_runs += 1
-            totals.full_runs += had_full_machine(run.figures)
+            totals.full_runs += had_busy_machine(run.figures)
 
     def _end_campaign(self, progress: CampaignProgress, error: BadInput) -> None:
         progress.error = error

@@ -27,7 +27,7 @@ from harness.fit.fit import RunTarget
 from harness.outcome.ledger import Ledger
 from harness.outcome.outcome import outcome_of
 from harness.outcome.seed_result import SeedResult
-from harness.run.extra_runs.determinism import AGREEMENTS
+from harness.run.extra_runs.determinism import MATCHING_RERUNS_MIN
 from harness.search.scheduling.feedback import Scheduler
 from harness.search.scheduling.scheduler import awaits_opening_run, in_opening, takes_single_seeds
 from harness.search.scheduling.shard import Shard
@@ -119,7 +119,7 @@ class RunList:
         seeds = campaign.take_seeds(min(size, self.runs_left), estimate_s)
         self.runs_left -= len(seeds)
         own_seeds = [seed for seed in seeds if self._shard.owns_run(campaign.campaign.name, seed)]
-        turn = Turn(self._original[campaign], campaign.where, own_seeds, self._agreements >= AGREEMENTS)
+        turn = Turn(self._original[campaign], campaign.where, own_seeds, self._agreements >= MATCHING_RERUNS_MIN)
         if is_sample:
             turn.seeds, turn.is_own = seeds, bool(own_seeds)
             campaign.batches_running += 1

@@ -27,8 +27,8 @@ from harness.outcome.seed_result import SeedResult, Try
 from harness.plan.limits import SECOND
 from harness.run.execution import Result
 from harness.run.faults.nemesis import PLANNED_FAULT_KEY
+from harness.run.records.figures import load_figures, main_figures, transport_of, unmet_checks
 from harness.run.records.latencies import encoded_latencies
-from harness.run.records.measured import load_figures, main_figures, transport_of, unmet_checks
 from harness.search.failures.signature import crash_places
 from harness.shrink.smallest import MESSAGE_SHOWN
 from harness.shrink.target import leading_anomaly

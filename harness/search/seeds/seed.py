@@ -44,7 +44,7 @@ from harness.outcome.seed_result import left_out
 from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
 from harness.run.execution import TRIES, Result, execute, retry_reason, store_outcome, until_decided
-from harness.run.extra_runs.determinism import RARE_SAMPLE, SAMPLE
+from harness.run.extra_runs.determinism import RARE_RERUN_EVERY, RERUN_EVERY
 from harness.run.records.counted_work import WorkMeter
 from harness.run.records.header import subject_entry
 from harness.run.records.store import (
@@ -99,7 +99,9 @@ def run_seed(
     stores_each_try = keep_all or not simulated
     # The opening has seed 0, so the sample would double each of its runs.  A swarm's seed 0 follows at once.
     is_sampled = not campaign.fit.opening
-    if seems_deterministic and seed % RARE_SAMPLE != RARE_SAMPLE - SAMPLE:  # so not the first run of each campaign
+    if (
+        seems_deterministic and seed % RARE_RERUN_EVERY != RARE_RERUN_EVERY - RERUN_EVERY
+    ):  # so not the first run of each campaign
         is_sampled = False
     tries = _Tries(plan, where, store, list(earlier), stores_each=stores_each_try, sampled=is_sampled)
     is_alone_on_trial = single_node.is_single_node_trial(campaign, where.subject)

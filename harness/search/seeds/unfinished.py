@@ -17,7 +17,7 @@ import msgspec
 from checkers.history import History, HistoryWriter, Phase
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
-from harness.run.records.log import load_begins, log_lines
+from harness.run.records.log import load_start_of, log_lines
 from harness.run.records.store import HISTORY, LOG, PLAN, VERDICT, remove_run, safe_name, stamp
 from harness.shrink.draft import clear_drafts
 from harness.support.system import local_backend
@@ -77,7 +77,7 @@ def store_interrupted_run(
     """Keep what an interrupted run has logged.  `run` is its directory, if it has one."""
     events = history.events if history is not None else []
     phase = next((event.phase for event in reversed(events) if isinstance(event, Phase)), "start")
-    run_ns = events[-1].t - load_begins(history) if history is not None and events else 0
+    run_ns = events[-1].t - load_start_of(history) if history is not None and events else 0
     reached = Reached(plan.campaign, plan.seed, phase, wall_s, run_ns / SECOND, plan.load_ns / SECOND, virtual)
     _keep(store, reached, run, history)
 

@@ -27,7 +27,7 @@ from harness.outcome.oddities import Oddities
 from harness.outcome.protocols import ProtocolUse
 from harness.outcome.seed_result import SeedResult
 from harness.plan.reading import append_line
-from harness.run.records.store import RETRY_WORDS, RetryReason
+from harness.run.records.store import RETRY_MESSAGES, RetryReason
 
 NAMES_SHOWN = 4
 EXCEPTIONS_MAX = 200
@@ -268,7 +268,7 @@ class Coverage(msgspec.Struct):
             omissions.append(Omission(count, [f"faults not tested: {_fault_words(without_effect)}: {NO_EFFECT}"]))
         if self.retries:
             by_retry = Counter(self.retries)
-            lines = [f"retries: {count}, because {RETRY_WORDS[retry]}" for retry, count in by_retry.items()]
+            lines = [f"retries: {count}, because {RETRY_MESSAGES[retry]}" for retry, count in by_retry.items()]
             omissions.append(Omission(_count(len(self.retries), "run"), lines, repeated=True))
         return omissions
 

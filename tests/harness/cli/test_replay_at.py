@@ -10,7 +10,7 @@ from harness.backends.simulator.view import AFTER_POWER_LOSS, AS_IT_IS, Look
 from harness.cli import replay_at
 from harness.cli.parser import main
 from harness.cli.replay_at import DIFFERS, time_ns
-from harness.run.stop_at import look_into, set_up_ns
+from harness.run.stop_at import inspect_run, set_up_ns
 from harness.run.target import read_replay
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, BadInput
 from tests.harness.aio.programs_here import ACTIONS, a_program
@@ -102,7 +102,7 @@ def of_program(tmp_path_factory):
 def test_a_run_that_is_looked_into_ends_with_the_same_trace_hash(tmp_path, capsys, kind):
     run = stored_run(tmp_path, kind, FAULTS[:1])
     plan, where, _ = read_replay(run.path, backend=None, subject=None)
-    looked = look_into(plan, where, Look(300_000_000, tmp_path), goes_on=True)
+    looked = inspect_run(plan, where, Look(300_000_000, tmp_path), goes_on=True)
     assert looked.trace_hash == run.trace_hash != looked.view.trace_hash
     assert all(node.threads.waiters for node in looked.view.nodes)
 
@@ -151,7 +151,7 @@ def test_a_start_that_fails_can_be_looked_into(of_program, tmp_path):
     subject = a_program(tmp_path, WAITING_PROGRAM, toml="start_s = 0.25")
     plan, where, _ = read_replay(of_program.path, backend=None, subject=subject)
     before_failure_ns = set_up_ns(plan, where)
-    looked = look_into(plan, where, Look(-1, tmp_path, set_up_ns=before_failure_ns))
+    looked = inspect_run(plan, where, Look(-1, tmp_path, set_up_ns=before_failure_ns))
     assert "start()" in [waiter.name for waiter in looked.view.nodes[0].threads.waiters]
 
 

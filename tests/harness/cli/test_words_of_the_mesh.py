@@ -18,8 +18,8 @@ from harness.fit.fit import RunTarget, plan_for
 from harness.nightly import night
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import read_campaign
+from harness.run.records.figures import transport_of
 from harness.run.records.header import subject_entry
-from harness.run.records.measured import transport_of
 from harness.subjects.subject import REFERENCE, read_subject
 
 WORDS = re.compile(r"\b(quic|transports?|mesh|roster|gossip\w*|commits?|ticks?|voters?|digests?|core nodes?)\b", re.I)

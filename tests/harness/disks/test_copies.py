@@ -11,7 +11,7 @@ from harness.backends.simulator.undo_logs.copies import copy_as_it_is
 from harness.backends.simulator.view import AFTER_POWER_LOSS, AS_IT_IS, Look
 from harness.backends.undone import UNDONE, Undone
 from harness.fit.fit import plan_for
-from harness.run.stop_at import look_into
+from harness.run.stop_at import inspect_run
 from harness.run.target import where_to
 from harness.support import confined
 from tests.harness.disks.nodes import HERE, needs_servers
@@ -48,7 +48,7 @@ def plan_of(directory, kind, way, faults=(POWER_LOSS,)):
 def look(directory, plan, where, at_ns, **options):
     folder = directory / str(at_ns)
     folder.mkdir()
-    return look_into(plan, where, Look(at_ns, folder), **options), folder / "node-0"
+    return inspect_run(plan, where, Look(at_ns, folder), **options), folder / "node-0"
 
 
 def tree_of(root):

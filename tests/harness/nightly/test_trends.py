@@ -7,13 +7,13 @@ from harness.backends.real.starvation import CpuTimes
 from harness.nightly import outside_load
 from harness.nightly.outside_load import LoadMeter, ProcessorTime, outside_share
 from harness.nightly.trends import night_figures
-from harness.run.records.measured import FULL_SHARE
+from harness.run.records.figures import BUSY_SHARE
 from harness.run.records.store import Counted, count_run
 from tests.harness.nightly.totals import totals_with
 
 
 def count(store, campaign, backend, transport, converged_after_ms, *, full=0.0, **more):
-    figures = {"converged_after_ms": converged_after_ms, "deadline_ms": 5000, FULL_SHARE: full}
+    figures = {"converged_after_ms": converged_after_ms, "deadline_ms": 5000, BUSY_SHARE: full}
     run = Counted(campaign=campaign, backend=backend, transport=transport, seed=0, virtual_s=1, figures=figures, **more)
     count_run(store, run)
 

@@ -12,7 +12,7 @@ from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.limits import SECOND
 from harness.plan.stored_plan import check_plan
-from harness.run.target import read_replay, where_to, with_changed_subject, with_raised_deadline
+from harness.run.target import read_replay, where_to, with_changed_subject, with_longer_deadline
 from tests.harness.search.test_swarms import campaign, example
 
 LATE = '''"""A set that shows each element after 15 s."""
@@ -106,11 +106,11 @@ def test_the_raised_plan_has_the_times_of_a_new_plan(kind: str) -> None:
         return plan_for(read_campaign(bundled_file("baseline")), 0, where, source="baseline"), where
 
     (stored, before), (new, after) = planned(25), planned(90)
-    raised, line = with_raised_deadline(stored, after)
+    raised, line = with_longer_deadline(stored, after)
     check_plan(raised, "raised")
     assert (raised.cluster, raised.deadline, raised.quiet) == (new.cluster, new.deadline, new.quiet) and "90 s" in line
-    assert with_raised_deadline(stored, before) == (stored, None)
-    assert with_raised_deadline(new, before) == (new, None), "a lower deadline changes no replay"
+    assert with_longer_deadline(stored, before) == (stored, None)
+    assert with_longer_deadline(new, before) == (new, None), "a lower deadline changes no replay"
 
 
 IN_MEMORY = LATE.replace("> at + 15", ">= at")

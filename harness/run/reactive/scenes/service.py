@@ -13,7 +13,7 @@ from typing import Any
 from checkers.history import Complete, Invoke, ObjectEntry
 from harness.plan.bounds import deadline_on
 from harness.plan.custom import workload_of
-from harness.run.after_heal.awaited import lacks_writes
+from harness.run.after_heal.missing_writes import lacks_writes
 from harness.run.reactive.scenes.fault_clock import FaultClock
 from harness.run.reactive.scenes.requests import Requests
 from harness.run.tasks import spawn

@@ -25,9 +25,9 @@ FIGURES = {
 }
 """The figures that are kept, by checker."""
 UNKNOWN = "unknown"
-FULL_SHARE = "machine_full_share"
+BUSY_SHARE = "machine_full_share"
 """The figure with the share of a run in which load from outside the run left no idle CPU."""
-FULL_FROM = 0.25
+BUSY_SHARE_MIN = 0.25
 """From this share of outside load on, a measured time says more about the machine than about the subject."""
 
 
@@ -44,13 +44,13 @@ def main_figures(verdict: Verdict) -> dict[str, float]:
 
 
 def load_figures(evidence: Evidence) -> dict[str, float]:
-    """Return FULL_SHARE, unless it is 0.  The run's own load does not count, because it belongs to the subject."""
+    """Return BUSY_SHARE, unless it is 0.  The run's own load does not count, because it belongs to the subject."""
     full_ns = lasted((time for time in evidence.starved if not time.own), Span(0, evidence.end))
-    return {FULL_SHARE: round(full_ns / evidence.end, 3)} if full_ns else {}
+    return {BUSY_SHARE: round(full_ns / evidence.end, 3)} if full_ns else {}
 
 
-def had_full_machine(figures: dict[str, float]) -> bool:
-    return figures.get(FULL_SHARE, 0) >= FULL_FROM
+def had_busy_machine(figures: dict[str, float]) -> bool:
+    return figures.get(BUSY_SHARE, 0) >= BUSY_SHARE_MIN
 
 
 def unmet_checks(verdict: Verdict, expect: Expect) -> dict[str, str]:
