@@ -1,4 +1,14 @@
-"""Handlers of the faults that change which process runs at a node's address, such as join, leave and upgrade."""
+"""Handlers for churn: the faults that change which process runs at a node's address.
+
+    join       a node is absent at first, and starts when the fault ends
+    leave      a node stops for good
+    restart    a node gets SIGTERM, and starts again when the fault ends
+    upgrade    like a restart, but another version of the program starts
+    stranger   a node is killed, and a node of another cluster runs at its address
+
+`RealFaults` calls `inject` when a fault starts, and `lift` when it ends.  `lift` returns the evidence for the history,
+in which "bites" is the number of observed effects.  `handler.py` describes this interface.
+"""
 
 from __future__ import annotations
 
@@ -20,22 +30,25 @@ from harness.subjects.subject import previous_of
 from harness.support.errors import HostError
 
 FOREIGN_VALUE = 987_654_321_000
+"""A stranger writes this value plus its node's number.  No client writes such a value."""
 FOREIGN_OBJECTS_MAX = 16
+"""The maximum number of writes that each stranger gets."""
 
 
 class NodeDownHandler(Handler):
-    """The base of handlers that hold nodes dead."""
+    """The base class of handlers that keep nodes dead until the fault releases them."""
 
     async def clean_up(self, name: str, fault: NodesFault) -> None:
         await self.states.undo_each(fault.nodes, partial(self.states.release, name))
 
     async def _terminate(self, node: int) -> None:
+        """Stop the node with SIGTERM, and record an event if it does not exit cleanly."""
         if (problem := await self.machines.terminate(node)) is not None:
             self.run.record_event(node, "bad-exit", {"error": problem})
 
 
 class OnJoins(NodeDownHandler):
-    """Starts nodes that the start of the run has left out."""
+    """Starts nodes late.  The backend has left them out at the start of the run, so `inject` only confirms that."""
 
     async def inject(self, name: str, fault: Join) -> Proof:
         if not all(self.states.holds(name, node) for node in fault.nodes):
@@ -48,7 +61,7 @@ class OnJoins(NodeDownHandler):
 
 
 class OnLeaves(NodeDownHandler):
-    """Ends nodes for good.  Each node must stop answering."""
+    """Stops nodes for good.  The evidence is that each node has stopped answering."""
 
     async def inject(self, name: str, fault: Leave) -> Proof:
         async def leave(node: int) -> None:
@@ -61,6 +74,7 @@ class OnLeaves(NodeDownHandler):
         return {"left": len(fault.nodes)}
 
     async def _give_notice(self, node: int) -> None:
+        """Ask the node to leave, if it has such a request, and give it one gossip round to tell its peers."""
         subject = self.machines.subjects[node]
         if subject.kind.hosted or subject.kind.has_adapter or "members" in subject.offers:
             with suppress(NoAnswer):  # SIGTERM is then the only notice
@@ -72,7 +86,7 @@ class OnLeaves(NodeDownHandler):
 
 
 class OnRestarts(NodeDownHandler):
-    """Ends nodes by SIGTERM.  Each node must come back as a new process."""
+    """Stops nodes with SIGTERM, and starts them again.  The evidence is that each comes back as a new process."""
 
     async def inject(self, name: str, fault: NodesFault) -> Proof:
         await self.states.for_each(fault.nodes, partial(self.states.kill, name, wipe=False, gently=self._terminate))
@@ -84,7 +98,7 @@ class OnRestarts(NodeDownHandler):
 
 
 class OnUpgrades(OnRestarts):
-    """Ends nodes by SIGTERM.  Each node must come back as a new process of the other version."""
+    """Restarts nodes with the other version of the subject.  Only a node whose version has changed is an effect."""
 
     async def lift(self, name: str, fault: Upgrade) -> Proof:
         subject = self.run.subject if fault.to == "current" else previous_of(self.run.subject)
@@ -102,13 +116,13 @@ class OnUpgrades(OnRestarts):
 
 
 class OnStrangers(NodeDownHandler):
-    """Kills nodes, and runs strangers at their addresses.  The relay must forward bytes of the strangers."""
+    """Kills nodes, and runs strangers at their addresses.  The evidence is that the strangers have sent bytes."""
 
     async def inject(self, name: str, fault: NodesFault) -> Proof:
         writes: list[bool] = []
 
         async def start(node: int) -> None:
-            await self._take_address(name, node)
+            await self._vacate_address(name, node)
             stranger = await self.hosts.start_stranger(node)
             answers = await asyncio.gather(*(self.control.invoke(stranger, op) for op in self._foreign_writes(node)))
             writes.extend(answer.outcome == "ok" for answer in answers)
@@ -116,13 +130,17 @@ class OnStrangers(NodeDownHandler):
         await self.states.for_each(fault.nodes, start)
         return {"strangers": len(fault.nodes), "writes": sum(writes)}
 
-    async def _take_address(self, name: str, node: int) -> None:
+    async def _vacate_address(self, name: str, node: int) -> None:
+        """Kill the node, and reserve its address for the fault `name`."""
         if self.states.strangers.setdefault(node, name) != name:
             raise HostError(f"a stranger has the address of node {node} already")
         await self.states.kill(name, node, wipe=False)
 
     def _foreign_writes(self, node: int) -> list[Op]:
-        """Return writes that no client makes, so that checkers find them.  For a user's type, repeat operations."""
+        """Return the writes for a stranger.  Checkers will notice their values if a member accepts them.
+
+        We cannot invent a value for a user's own data type, so a sample of the clients' operations is sent for it.
+        """
         writes = []
         for op in self.run.samples.values():
             if op.type in WORKLOADS:

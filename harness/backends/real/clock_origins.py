@@ -1,7 +1,9 @@
-"""Converts the times in a node's events to the machine's monotonic clock.
+"""Measures the offset between a node's monotonic clock and the harness's.
 
-A node's monotonic clock may have any origin, and another one after each restart.  Rust and Go, for example, give a
-program only the time since some moment of its own.  So the harness compares the clocks once in each life of a node.
+Nodes put the time of their own monotonic clock on the events that they report.  That clock may have any origin, and a
+new one after each restart.  Rust and Go, for example, only give a program the time since some moment of its own.  So
+the backend calls `monotonic_lead` once after each start of a node, and subtracts the result from the times of the
+node's events.
 """
 
 from __future__ import annotations
@@ -14,9 +16,9 @@ from harness.backends.real.answers import NoAnswer
 from harness.backends.real.hosts import ClockLead
 
 READINGS = 3
-"""The quickest answer counts, because the node has read its clock at some time during the request."""
+"""How often the clock is read.  The fastest response counts, because it bounds the time of the reading best."""
 TOLERANCE_NS = 50_000_000
-"""The lead of another machine's clock is known only so well."""
+"""Clocks that differ by less than this count as equal.  The offset of another machine is not known more exactly."""
 
 
 async def monotonic_lead(
@@ -24,28 +26,36 @@ async def monotonic_lead(
 ) -> int:
     """Return how far the node's monotonic clock is ahead of the harness's (ns).
 
-    `event` has the monotonic clock and the wall clock of an event of this life.  It serves if GET /status has no
-    `monotonic`.  No node has run before `begun_ns`.
+    `status` fetches the node's GET /status.  If that has no field "monotonic", the offset is estimated from `event`:
+    the monotonic time and the wall time of any event since the node's latest start.
+
+    `machine` is how far the clocks of the node's machine are ahead of the harness's.  `begun_ns` is a time before the
+    start of all nodes, on the harness's clock.
     """
-    quickest: tuple[int, int] | None = None
+    fastest_ns: int | None = None
+    lead_ns: int | None = None
     for _ in range(READINGS):
-        asked = time.monotonic_ns()
+        sent_ns = time.monotonic_ns()
         try:
             reading = (await status())["monotonic"]
         except (NoAnswer, KeyError, TypeError):
             break
-        answered = time.monotonic_ns()
+        received_ns = time.monotonic_ns()
         if type(reading) is not int:
             break
-        if asked - TOLERANCE_NS <= reading - machine.monotonic <= answered + TOLERANCE_NS:
-            return machine.monotonic
-        if quickest is None or answered - asked < quickest[0]:
-            quickest = (answered - asked, reading - (asked + answered) // 2)
-    if quickest is not None:
-        return quickest[1]
-    monotonic, wall = event
+        if sent_ns - TOLERANCE_NS <= reading - machine.monotonic <= received_ns + TOLERANCE_NS:
+            return machine.monotonic  # the node uses its machine's clock
+        round_trip_ns = received_ns - sent_ns
+        if fastest_ns is None or round_trip_ns < fastest_ns:
+            fastest_ns = round_trip_ns
+            lead_ns = reading - (sent_ns + received_ns) // 2
+    if lead_ns is not None:
+        return lead_ns
+
+    event_monotonic, event_wall = event
     now = time.monotonic_ns()
-    if begun_ns <= monotonic - machine.monotonic <= now + TOLERANCE_NS:
-        return machine.monotonic
-    age_ns = time.time_ns() - (wall - machine.wall)
-    return monotonic - (now - age_ns)
+    if begun_ns <= event_monotonic - machine.monotonic <= now + TOLERANCE_NS:
+        return machine.monotonic  # on the machine's clock, the event lies within the run
+    # The wall clock tells the event's age, and so its time on the harness's monotonic clock.
+    age_ns = time.time_ns() - (event_wall - machine.wall)
+    return event_monotonic - (now - age_ns)

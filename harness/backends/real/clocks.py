@@ -1,6 +1,10 @@
-"""Sets the wall clocks of real nodes, and observes them.  A clock is off by the sum of the skews in force.
+"""Skews the wall clocks of real nodes, and checks that the nodes show the skew.
 
-A dead or paused node gets its offset before it runs again.
+A *skew* is a fault that adds an offset to a node's wall clock.  Skews may overlap: under skews of +5 s and -2 s, the
+clock is 3 s ahead.  `NodeStates` calls this module whenever a skew changes, and whenever a node restarts or resumes.
+
+A running node gets its offset by a request (`send`).  A dead or paused node cannot answer, so its offset is stored
+where it will read it when it runs again (`preset`).
 """
 
 from __future__ import annotations
@@ -11,22 +15,24 @@ from harness.backends.real.answers import NoAnswer
 from harness.backends.real.hosts import NodeControl
 
 CLOCK_ERROR_NS = 50_000_000
-"""A node's clock may seem to be wrong by this much, because its answer takes a while."""
+"""The tolerance when a node's clock is compared with the expected time, because the response takes a while."""
 READINGS_MAX = 5
-"""A slow answer can fit both the true and the skewed clock.  The clock is then read again."""
+"""The maximum number of readings in one check.  If a response is slow, it can fit both the true and the skewed time."""
 
 
 class Clocks:
+    """The wall clock offsets of all nodes in one run.  `fault` is always the id of a skew."""
+
     def __init__(self, control: NodeControl) -> None:
         self._control = control
-        self._offsets: dict[int, dict[str, int]] = {}
-        self._shown: dict[tuple[str, int], bool] = {}
+        self._offsets: dict[int, dict[str, int]] = {}  # node -> fault -> offset (ns)
+        self._observed: dict[tuple[str, int], bool] = {}  # (fault, node) -> whether the last check saw the offset
 
-    def _offset(self, node: int) -> int:
+    def _total_offset(self, node: int) -> int:
         return sum(self._offsets.get(node, {}).values())
 
-    async def turn(self, fault: str, offset: int, node: int, *, running: bool) -> None:
-        """Set how much `fault` adds to the node's wall clock (ns)."""
+    async def set_skew(self, fault: str, offset: int, node: int, *, running: bool) -> None:
+        """Set how much `fault` adds to the node's wall clock (ns).  Send the new total if the node is `running`."""
         offsets = self._offsets.setdefault(node, {})
         offsets[fault] = offset
         try:
@@ -36,47 +42,48 @@ class Clocks:
             del offsets[fault]
             raise
 
-    def turned_by(self, fault: str, node: int) -> bool:
+    def has_skew(self, fault: str, node: int) -> bool:
         """Return whether `fault` has set the node's clock, or will do so when the node continues."""
         return fault in self._offsets.get(node, {})
 
     async def preset(self, node: int) -> None:
-        """Leave the offset for a dead or paused node, if the node ever had a skew."""
+        """Store the total offset for a dead or paused node, if the node ever had a skew."""
         if node in self._offsets:
-            await self._control.preset_clock(node, self._offset(node))
+            await self._control.preset_clock(node, self._total_offset(node))
 
     async def send(self, node: int) -> None:
-        """Send the offset to a running node, if the node ever had a skew."""
+        """Send the total offset to a running node, if the node ever had a skew."""
         if node in self._offsets:
-            await self._control.set_clock(node, self._offset(node))
+            await self._control.set_clock(node, self._total_offset(node))
 
     async def observe(self, node: int) -> list[str]:
-        """Read the clock of a running node.  Return the skews in force, if the clock does not show their sum."""
-        if not self._offset(node):
+        """Check the clock of a running node.  Return the ids of its skews if it does not show their sum, or else []."""
+        if not self._total_offset(node):
             return []
         faults = [fault for fault, offset in self._offsets[node].items() if offset]
-        shown = await self.is_off(node)
-        self._shown.update({(fault, node): shown for fault in faults})
-        return [] if shown else faults
+        is_skewed = await self._shows_offset(node)
+        self._observed.update({(fault, node): is_skewed for fault in faults})
+        return [] if is_skewed else faults
 
-    def shown(self, fault: str, node: int) -> bool | None:
-        """Return whether the last reading under `fault` showed the offset.  None if there was no such reading."""
-        return self._shown.get((fault, node))
+    def was_observed(self, fault: str, node: int) -> bool | None:
+        """Return whether the last check under `fault` saw the offset, or None if there was no such check."""
+        return self._observed.get((fault, node))
 
-    async def is_off(self, node: int) -> bool:
-        """Return whether the node's own wall clock is off by the planned amount.
+    async def _shows_offset(self, node: int) -> bool:
+        """Return whether the node's wall clock is wrong by the planned offset.
 
-        The node reads its clock at some time between question and answer.  On a busy machine, this can take long.
+        The node reads its clock at some time between our request and its response.  On a busy machine, that interval
+        can be longer than the offset.  Such a reading proves nothing, and is retried.
         """
         for _ in range(READINGS_MAX):
-            wanted, asked = self._offset(node), time.time_ns()
+            offset, sent_ns = self._total_offset(node), time.time_ns()
             try:
                 wall = int((await self._control.status(node))["wall"]) - self._control.clock_lead().wall
             except (NoAnswer, KeyError, TypeError, ValueError):
                 return False
-            answered = time.time_ns()
-            if not asked - CLOCK_ERROR_NS < wall - wanted < answered + CLOCK_ERROR_NS:
+            received_ns = time.time_ns()
+            if not sent_ns - CLOCK_ERROR_NS < wall - offset < received_ns + CLOCK_ERROR_NS:
                 return False
-            if not asked <= wall <= answered:
+            if not sent_ns <= wall <= received_ns:  # a correct clock could not have given this reading
                 return True
         return False

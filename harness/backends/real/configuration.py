@@ -1,6 +1,12 @@
-"""Writes the files that a node starts with: configuration, key and token.
+"""Writes the files that a node reads when it starts: node.toml, its secret key and its API token.
 
-docs/reference/node-contract.md describes them.
+The backends call `write_configuration` for each node that follows the *node contract*.  That document,
+docs/reference/node-contract.md, describes each file and key.
+
+Each run has its own *authority*, a key that all its nodes trust.  If the campaign needs them, the authority signs:
+
+    the roster      the fixed list of members, from which the nodes count their quorums
+    an admission    for one node, the permission to join a cluster whose nodes discover each other through seed nodes
 """
 
 from __future__ import annotations
@@ -22,18 +28,25 @@ from harness.plan.plan import PlannedCluster
 
 ROSTER_DOMAIN = b"knhk.roster.v1"
 ADMISSION_DOMAIN = b"knhk.admit.v1"
+"""Each signed message begins with its domain, so that a signature is valid for only one purpose."""
 CONFIG = "node.toml"
+"""The name of a node's configuration file."""
 CLOCK = "node.clock"
+"""The name of the file with the offset of a node's wall clock."""
 DATA = "data"
+"""The name of a node's data directory."""
 TELEMETRY_INTERVAL_MS = 1000
 
 
 class NodeCredentials(msgspec.Struct, frozen=True):
-    """A node's id (`agent`, its public key), the seed of its secret key, both in hex, and its control API's token."""
+    """The identity and the secrets of one node."""
 
     agent: str
+    """The node's id, which is its public key in hex."""
     seed: str
+    """The seed of its secret key, in hex."""
     token: str
+    """The bearer token of its control API."""
 
 
 def make_credentials() -> NodeCredentials:
@@ -56,17 +69,21 @@ def write_configuration(
     data: str = DATA,
     collector: str = "",
     advertised: Sequence[str] = (),
-    for_class: dict[str, Any] | None = None,
+    extra_keys: dict[str, Any] | None = None,
 ) -> Path:
     """Write the files of node `number` into `directory`, and return the path of its configuration.
 
-    `authority` signs the roster, if the campaign has one.  `collector` is the URL for telemetry, if nodes export it.
-    With seeds, `advertised` has the address that each node tells its peers.  `for_class` has keys for a class.
+    `network` is the cluster's name.  The node listens for its peers on `listen`, and for the harness on `control`.  It
+    dials each peer at its entry in `peer_addresses`, which may be a proxy.
+
+    `collector` is the URL for telemetry, if nodes export it.  If the cluster has seed nodes, `advertised` has the
+    address that each node announces to its peers.  `extra_keys` are added to the configuration, unless their value is
+    None.
     """
     own = nodes[number]
     write_secret(directory / "node.key", own.seed)
     write_secret(directory / "node.token", own.token)
-    table: dict[str, Any] = {
+    config: dict[str, Any] = {
         "network": network,
         "agent": own.agent,
         "key": "node.key",
@@ -90,7 +107,7 @@ def write_configuration(
     }
     if cluster.seeds:
         admission = struct.pack(">16s32s32s", ADMISSION_DOMAIN, _network_id(network), bytes.fromhex(own.agent))
-        table["discovery"] = {
+        config["discovery"] = {
             "authority": bytes(authority.verify_key).hex(),
             "admission": authority.sign(admission).signature.hex(),
             "advertise": advertised[number],
@@ -99,34 +116,35 @@ def write_configuration(
             ],
             "via": {advertised[peer]: address for peer, address in sorted(peer_addresses.items())},
         }
-        voters = table["peers"] if cluster.roster else []
-        table["peers"] = [{"agent": voter["agent"], "region": voter["region"]} for voter in voters]
-    table |= {key: value for key, value in (for_class or {}).items() if value is not None}
-    observe = [one for one in cluster.observe if one != "telemetry"]
+        # The node must discover its peers' addresses.  Only a roster needs their ids in advance.
+        voters = config["peers"] if cluster.roster else []
+        config["peers"] = [{"agent": voter["agent"], "region": voter["region"]} for voter in voters]
+    config |= {key: value for key, value in (extra_keys or {}).items() if value is not None}
+    observe = [signal for signal in cluster.observe if signal != "telemetry"]
     if observe:
-        table["observe"] = observe
+        config["observe"] = observe
     if collector:
-        table["telemetry"] = {"endpoint": f"{collector}/{own.agent}", "interval_ms": TELEMETRY_INTERVAL_MS}
+        config["telemetry"] = {"endpoint": f"{collector}/{own.agent}", "interval_ms": TELEMETRY_INTERVAL_MS}
     if cluster.roster or cluster.strategy != "random":
-        table["probes"] = {"interval_ms": cluster.probe_interval_ns / 1e6, "misses": cluster.probe_misses}
+        config["probes"] = {"interval_ms": cluster.probe_interval_ns / 1e6, "misses": cluster.probe_misses}
     if cluster.limits != NodeLimits():
-        table["limits"] = msgspec.to_builtins(cluster.limits)
+        config["limits"] = msgspec.to_builtins(cluster.limits)
     if cluster.roster:
         members = [files.agent for files in nodes]
-        table["roster"] = {**signed_roster(authority, network, cluster.faulty, members)}
-        table["roster"]["gate_local_writes"] = cluster.gate_local_writes
+        config["roster"] = {**signed_roster(authority, network, cluster.faulty, members)}
+        config["roster"]["gate_local_writes"] = cluster.gate_local_writes
     path = directory / CONFIG
-    path.write_bytes(_toml(table))
+    path.write_bytes(_encode_toml(config))
     return path
 
 
 def write_clock(directory: Path, offset_ns: int) -> None:
-    """Write the clock file.  The offset is not in the configuration, because a node may refuse unknown keys."""
+    """Write the offset of the node's wall clock.  It has its own file, because a node may reject unknown TOML keys."""
     (directory / CLOCK).write_text(f"{offset_ns}\n")
 
 
 def signed_roster(authority: SigningKey, network: str, faulty: int, members: Sequence[str]) -> dict[str, Any]:
-    """Sign the roster of `members` (hex).  Return its epoch, its authority's public key and the signature."""
+    """Sign the list of `members` (ids in hex).  Return its epoch, the authority's public key and the signature."""
     ordered = sorted(bytes.fromhex(member) for member in members)
     head = struct.pack(">16s32sQII", ROSTER_DOMAIN, _network_id(network), EPOCH, faulty, len(ordered))
     signature = authority.sign(head + b"".join(ordered)).signature
@@ -143,7 +161,7 @@ def write_secret(path: Path, text: str) -> None:
         file.write(text + "\n")
 
 
-def _toml(table: dict[str, object]) -> bytes:
+def _encode_toml(table: dict[str, object]) -> bytes:
     import tomli_w
 
     return tomli_w.dumps(table).encode()

@@ -1,4 +1,17 @@
-"""Controls nodes by the node contract: they get keys and a configuration, and answer on their control API."""
+"""`ContractControl` sets up nodes that follow the node contract, and talks to them.
+
+Under the *node contract* (docs/reference/node-contract.md), a node reads its keys and its configuration from files, and
+serves an HTTP control API.  This module creates the keys, decides what each configuration contains, and sends requests
+to the right address.  The local and Docker backends subclass it.
+
+An *instance* is one process.  Most instances are the nodes themselves, and faults add three more kinds:
+
+    twin       a second process with the identity of a running node
+    stranger   runs at the address of a dead node, but belongs to another cluster with other keys
+    impostor   runs at the address of a dead node and in the same cluster, but has a wrong secret key
+
+`machines.py` explains how instances are numbered.  An impostor has the number that a stranger would have.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +37,7 @@ from harness.plan.plan import strategy_seats
 
 
 class ClusterKeys(NamedTuple):
-    """All that tells one cluster from another."""
+    """The identity of one cluster: its name, the key that signs its membership, and the credentials of its nodes."""
 
     network: str
     authority: SigningKey
@@ -36,34 +49,35 @@ def make_keys(nodes: int) -> ClusterKeys:
 
 
 class Impostor(Enum):
-    """The name under which an instance with a wrong key takes a member's place."""
+    """Which id an impostor claims: that of the member whom it replaces, or the one that matches its wrong key."""
 
     MEMBERS_NAME = auto()
     OWN_NAME = auto()
 
 
 class ContractControl(NodeControl):
-    """A subclass puts the files on its kind of machine, and starts the program there."""
+    """Controls nodes through their control API.  A subclass copies the files to its machines, and starts the nodes."""
 
     def __init__(self, machines: Machines, relay: RelayNetwork) -> None:
         self._machines, self._relay, self._cluster = machines, relay, machines.plan.cluster
         self._byzantine = strategy_seats(machines.plan)
-        self._keys, self._foreign_keys = make_keys(self._cluster.nodes), make_keys(self._cluster.nodes)
+        self._keys = make_keys(self._cluster.nodes)
+        self._foreign_keys = make_keys(self._cluster.nodes)  # for strangers and impostors
         self._http: ControlClient | None = None
         self.network_name = self._keys.network
         self.collector = ""
         """The URL to which nodes export their telemetry.  It is set before `start`."""
         self.impostors: dict[int, Impostor] = {}
-        """The nodes at whose addresses an impostor is to start, and no stranger."""
+        """The nodes that are to be replaced by an impostor.  Any other replacement is a stranger."""
         self.failpoints: dict[int, list[str]] = {}
-        """The places at which each node must stop, such as "persist:17".  They are set before `start`."""
+        """The places at which each node must stop itself, such as "persist:17".  They are set before `start`."""
 
     @abstractmethod
     def _put(self, instance: int, write: Callable[[Path], None]) -> None:
-        """Give the instance the files that `write` writes into a directory."""
+        """Call `write` with a directory, and copy the files that it writes there to the instance."""
 
     def failpoint(self, node: int) -> str | None:
-        """Return the failpoint at which the node has stopped; None if there is none.  Each stop is returned once."""
+        """Return the failpoint at which the node has stopped, or None.  Each stop is returned once."""
         return None
 
     def agents(self) -> list[str]:
@@ -77,27 +91,40 @@ class ContractControl(NodeControl):
         return self._keys.nodes[instance % self._cluster.nodes].token
 
     def _configure(self, instance: int, directory: Path, *, control: str, data: str) -> None:
-        node, seat = instance % self._cluster.nodes, self._machines.seat(instance)
-        is_stranger = seat != instance and node not in self.impostors
+        """Write the instance's configuration and secrets into `directory`.
+
+        `control` is the address on which its control API listens, and `data` is the path of its data directory.
+        """
+        node = instance % self._cluster.nodes
+        seat = self._machines.seat(instance)  # the instance whose address this one uses
+        replaces_node = seat != instance
+        is_impostor = replaces_node and node in self.impostors
+        is_stranger = replaces_node and not is_impostor
         keys = self._foreign_keys if is_stranger else self._keys
-        # The agent id of a class stands for its address, so a stranger has the member's, but its own name.
-        by_name = self._machines.subjects[instance].kind.hosted
-        files = list(self._keys.nodes if by_name else keys.nodes)
-        files[node] = NodeCredentials(files[node].agent, files[node].seed, self._token(instance))
-        if seat != instance and not is_stranger:
+
+        # If the subject is a Python class that we host, agent ids serve as addresses.  So a stranger keeps the
+        # members' ids there, and differs by its "name".
+        is_hosted = self._machines.subjects[instance].kind.hosted
+        credentials = list(self._keys.nodes if is_hosted else keys.nodes)
+        agent, seed = credentials[node].agent, credentials[node].seed
+        if is_impostor:
             wrong = self._foreign_keys.nodes[node]
-            name = wrong.agent if self.impostors[node] is Impostor.OWN_NAME else files[node].agent
-            files[node] = NodeCredentials(name, wrong.seed, files[node].token)
-        direct = {peer: self._relay.listen(peer) for peer in range(self._cluster.nodes) if peer != node}
+            seed = wrong.seed
+            if self.impostors[node] is Impostor.OWN_NAME:
+                agent = wrong.agent
+        credentials[node] = NodeCredentials(agent, seed, self._token(instance))
+
+        listen_addresses = [self._relay.listen(peer) for peer in range(self._cluster.nodes)]
+        direct = {peer: address for peer, address in enumerate(listen_addresses) if peer != node}
         cluster = self._cluster
-        if cluster.seeds and seat != instance:  # a stranger at the only seed's address would dial no member
+        if cluster.seeds and replaces_node:  # otherwise a replacement of the only seed node would dial no member
             cluster = replace(cluster, seeds=tuple(direct))
-        for_class = {"name": keys.nodes[node].agent, "link_bytes_max": self._machines.link_limit}
+        hosted_keys = {"name": keys.nodes[node].agent, "link_bytes_max": self._machines.link_limit}
         write_configuration(
             directory,
             cluster,
             node,
-            files,
+            credentials,
             network=keys.network,
             authority=keys.authority,
             listen=self._relay.listen(seat),
@@ -105,13 +132,14 @@ class ContractControl(NodeControl):
             peer_addresses=self._relay.addresses.get(seat, direct),
             data=data,
             collector=self.collector if instance == node else "",
-            advertised=self.agents() if by_name else [self._relay.listen(peer) for peer in range(self._cluster.nodes)],
-            for_class=for_class if by_name else None,
+            advertised=self.agents() if is_hosted else listen_addresses,
+            extra_keys=hosted_keys if is_hosted else None,
         )
 
     @property
     def http(self) -> ControlClient:
-        self._http = self._http or ControlClient()  # it needs the running event loop
+        """The HTTP client.  It is created on first use, because it needs the running event loop."""
+        self._http = self._http or ControlClient()
         return self._http
 
     async def invoke(self, instance: int, op: Op) -> Answer:
@@ -135,6 +163,7 @@ class ContractControl(NodeControl):
     async def set_strategy(
         self, node: int, fault: str, strategy: str | None, timeout_s: float = REQUEST_TIMEOUT_S
     ) -> int:
+        """Make a Byzantine node follow `strategy`, or stop with None.  Return how often it has lied for `fault`."""
         return await self.http.set_strategy(*self.address(node), fault, strategy, timeout_s)
 
     async def stop(self) -> None:

@@ -1,8 +1,14 @@
-"""The client of the nodes' control API.  It sends requests over HTTP, and turns the responses into answers.
+"""The HTTP client for the control API that each node serves under the node contract.
 
-An answer is "fail" only if the operation was certainly not carried out.
-docs/reference/node-contract.md says when this is
-certain.
+`ContractControl` uses one client for all nodes of a run.  `ask` sends an operation of the workload, and returns an
+`Answer` with one of three outcomes:
+
+    ok     the node has carried out the operation
+    fail   it has certainly not, for example because it refused the connection
+    info   the outcome is unknown, for example after a timeout
+
+Checkers assume that a failed operation has no effect, so every doubtful case must be "info".
+docs/reference/node-contract.md lists the routes, and says when a failure is certain.
 """
 
 from __future__ import annotations
@@ -31,22 +37,28 @@ from harness.subjects import decisions
 from harness.support.errors import RunBroken
 
 TIMEOUT_S = 20.0
-# Shorter than the time-out of an operation: the address of a killed container answers nothing at all, and a request
-# that found no connection was certainly not carried out.
 CONNECT_TIMEOUT_S = 0.5
+"""The timeout for connecting.  It is short, so that a request to a killed container fails for certain.
+
+The address of such a container does not answer at all, and the timeout of the whole operation would give "info".
+"""
 CONNECTIONS_PER_NODE_MAX = 64
 DEFINITE_FAILURES = (400, 401, 404, 405, 408, 409, 413, 415, 501, 503)
+"""The HTTP statuses by which a node says that it has not carried out the operation."""
 
 
 class ControlClient:
-    """Sends requests to every node of one run.  Make it inside the running event loop, and `close` it."""
+    """Sends requests to the nodes of one run.  Create it inside the running event loop, and `close` it at the end.
+
+    In each method, `node` is the address ("host:port") of a node's control API, and `token` is its bearer token.
+    """
 
     def __init__(self) -> None:
         self._session = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(limit=0, limit_per_host=CONNECTIONS_PER_NODE_MAX),
             timeout=aiohttp.ClientTimeout(total=TIMEOUT_S),
             trust_env=False,
-            auto_decompress=False,  # a short answer could unpack to a long one
+            auto_decompress=False,  # a small response could decompress to a huge one
             headers={"Accept-Encoding": "identity"},
         )
 
@@ -55,21 +67,21 @@ class ControlClient:
         await self._session.close()
 
     async def ask(self, node: str, token: str, ask: Op) -> Answer:
-        """Send a request to the node whose control API is at `node` ("host:port"), and return the answer.
+        """Send the operation `ask` to the node, and return the answer.  A network error is an answer, too.
 
-        Raises RunBroken if this machine has run out of something that a request needs.
+        Raises RunBroken if this machine has run out of a resource, such as file descriptors.
         """
         method, path, query, body = build_request(ask)
         try:
-            status, told = await self.exchange(method, f"http://{node}{path}", token, query, body)
+            status, reply = await self.exchange(method, f"http://{node}{path}", token, query, body)
             with prefix_errors_with(f"{method} {path}"):
-                return parse_response(ask, status, told)
+                return parse_response(ask, status, reply)
         except ContractBroken as error:
             return Answer("info", error=str(error), breaks_contract=True)
         except aiohttp.ClientConnectorError as error:
-            lacking = shortage_behind(error.os_error)
-            if lacking is not None:  # this machine failed, not the node
-                raise RunBroken(lacking) from None
+            shortage = shortage_behind(error.os_error)
+            if shortage is not None:  # this machine failed, not the node
+                raise RunBroken(shortage) from None
             return Answer("fail", error="connection refused")
         except aiohttp.ConnectionTimeoutError:
             return Answer("fail", error=client_errors.NO_CONNECTION)
@@ -88,37 +100,37 @@ class ControlClient:
         self, method: str, node: str, token: str, path: str, timeout_s: float, query: dict[str, str]
     ) -> Any:
         try:
-            status, told = await self.exchange(method, f"http://{node}{path}", token, query, None, timeout_s)
+            status, reply = await self.exchange(method, f"http://{node}{path}", token, query, None, timeout_s)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise NoAnswer(f"{node}{path}: {type(error).__name__} {error}".strip()) from None
         if status != 200:
             raise NoAnswer(f"{node}{path}: status {status}")
-        return told
+        return reply
 
     async def set_clock(self, node: str, token: str, offset_ns: int, timeout_s: float) -> int:
-        """Set how much a node's wall clock is off.  Return what the clock shows now (Unix ns).  Raises NoAnswer."""
+        """Set the offset of a node's wall clock.  Return the time that it now shows (Unix ns).  Raises NoAnswer."""
         body = msgspec.json.encode({"offset_ns": offset_ns})
         try:
-            status, told = await self.exchange("POST", f"http://{node}/clock", token, {}, body, timeout_s)
-            if status == 200 and told["offset_ns"] == offset_ns:
-                return int(told["wall"])
+            status, reply = await self.exchange("POST", f"http://{node}/clock", token, {}, body, timeout_s)
+            if status == 200 and reply["offset_ns"] == offset_ns:
+                return int(reply["wall"])
         except (aiohttp.ClientError, TimeoutError, OSError, KeyError, TypeError, ValueError) as error:
             raise NoAnswer(f"{node}/clock: {type(error).__name__} {error}".strip()) from None
-        raise NoAnswer(f"{node}/clock: status {status}, {reprlib.repr(told)}")
+        raise NoAnswer(f"{node}/clock: status {status}, {reprlib.repr(reply)}")
 
     async def set_strategy(self, node: str, token: str, fault: str, strategy: str | None, timeout_s: float) -> int:
-        """Make a Byzantine node follow a strategy for `fault`; None ends this.
+        """Make a Byzantine node follow `strategy` for the fault with the id `fault`, or stop with None.
 
-        Return how often it has lied for `fault`; 0 when the strategy begins.  Raises NoAnswer.
+        Return how often the node has lied for this fault, which is 0 when the strategy begins.  Raises NoAnswer.
         """
         body = msgspec.json.encode({"fault": fault, "strategy": strategy})
         try:
-            status, told = await self.exchange("POST", f"http://{node}/byzantine", token, {}, body, timeout_s)
+            status, reply = await self.exchange("POST", f"http://{node}/byzantine", token, {}, body, timeout_s)
             if status == 200:
-                return int(told["lies"])
+                return int(reply["lies"])
         except (aiohttp.ClientError, TimeoutError, OSError, KeyError, TypeError, ValueError) as error:
             raise NoAnswer(f"{node}/byzantine: {type(error).__name__} {error}".strip()) from None
-        raise NoAnswer(f"{node}/byzantine: status {status}, {reprlib.repr(told)}")
+        raise NoAnswer(f"{node}/byzantine: status {status}, {reprlib.repr(reply)}")
 
     async def exchange(
         self,
@@ -129,10 +141,10 @@ class ControlClient:
         body: bytes | None,
         timeout_s: float = TIMEOUT_S,
     ) -> tuple[int, Any]:
-        """Send a request, and return the status and the JSON of the response.
+        """Send a request, and return the status and the decoded JSON of the response.
 
-        Without valid JSON, a response with status 200 raises ContractBroken; for others, the JSON is None.  Without
-        a response, aiohttp.ClientError or TimeoutError is raised.
+        If the body is not valid JSON, a response with status 200 raises ContractBroken, and any other gives None.  If
+        no response comes, aiohttp.ClientError or TimeoutError is raised.
         """
         headers = {"Authorization": f"Bearer {token}"}
         if body is not None:
@@ -150,36 +162,38 @@ class ControlClient:
                 return response.status, None
 
 
-def parse_response(ask: Op, status: int, told: Any) -> Answer:
-    """Return the answer for a response with the JSON `told`.  Raises ContractBroken."""
+def parse_response(op: Op, status: int, reply: Any) -> Answer:
+    """Convert the status and the JSON of a response into the Answer to `op`.  Raises ContractBroken."""
     if status == 200:
-        return parse_answer(ask, told)
-    if status == 404 and ask.action == "certificate":
+        return parse_answer(op, reply)
+    if status == 404 and op.action == "certificate":
         return Answer("ok")  # a valid answer: the node has no such certificate
-    said = told.get("error") if isinstance(told, dict) else None
-    return Answer("fail" if status in DEFINITE_FAILURES else "info", error=clip(str(said or f"status {status}"), 500))
+    error = reply.get("error") if isinstance(reply, dict) else None
+    outcome = "fail" if status in DEFINITE_FAILURES else "info"
+    return Answer(outcome, error=clip(str(error or f"status {status}"), 500))
 
 
-def build_request(ask: Op) -> tuple[str, str, dict[str, str], bytes | None]:
-    """Return the method, the path, the query and the body."""
-    if ask.action == signer.ACTION:
-        return "POST", "/lie", {}, msgspec.json.encode(ask.value)
-    if is_custom(ask):
-        fields = {name: getattr(ask, name) for name in ("client", "object", "type", "action", "value")}
+def build_request(op: Op) -> tuple[str, str, dict[str, str], bytes | None]:
+    """Return the HTTP method, path, query and body that send `op` to a node."""
+    if op.action == signer.ACTION:
+        return "POST", "/lie", {}, msgspec.json.encode(op.value)
+    if is_custom(op):
+        fields = {name: getattr(op, name) for name in ("client", "object", "type", "action", "value")}
         return "POST", "/invoke", {}, msgspec.json.encode(fields)
-    if ask.action in ("digest", "status", "members"):
-        return "GET", f"/{ask.action}", {}, None
-    if ask.action == decisions.ACTION:
+    if op.action in ("digest", "status", "members"):
+        return "GET", f"/{op.action}", {}, None
+    if op.action == decisions.ACTION:
         return "GET", "/decisions", {}, None
-    if ask.action == "certificate":
-        return "GET", f"/certificates/{quote(str(ask.value), safe='')}", {}, None
-    if ask.action == "read":
-        query = {"type": ask.type, "level": "quorum"} if ask.level == "quorum" else {"type": ask.type}
-        return "GET", f"/objects/{quote(ask.object, safe='')}", query, None
+    if op.action == "certificate":
+        return "GET", f"/certificates/{quote(str(op.value), safe='')}", {}, None
+    if op.action == "read":
+        query = {"type": op.type, "level": "quorum"} if op.level == "quorum" else {"type": op.type}
+        return "GET", f"/objects/{quote(op.object, safe='')}", query, None
     operations = [
-        {"object": one.object, "type": one.type, "action": one.action, "value": one.value} for one in (ask, *ask.also)
+        {"object": write.object, "type": write.type, "action": write.action, "value": write.value}
+        for write in (op, *op.also)
     ]
-    asked: dict[str, Any] = {"operations": operations}
-    if ask.level == "stable":
-        asked["level"] = ask.level
-    return "POST", "/operations", {}, msgspec.json.encode(asked)
+    body: dict[str, Any] = {"operations": operations}
+    if op.level == "stable":
+        body["level"] = op.level
+    return "POST", "/operations", {}, msgspec.json.encode(body)

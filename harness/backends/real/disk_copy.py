@@ -1,6 +1,10 @@
-"""A copy of a node's data directory.
+"""`DiskCopy` is a snapshot of a node's data directory, as a tar archive.
 
-On `local` and for servers, zeros do not count against the limit of a copy, and preallocated space comes back as holes.
+`Machines.copy_disk` takes such a snapshot to restore the node from it later, or to give a second instance the same
+disk.  Two snapshots have the same content if their `files` are equal.
+
+On the local backend and for unmodified servers, the archive stores sparse files.  Runs of zeros then do not count
+against DATA_BYTES_MAX, and preallocated space is restored as holes.
 """
 
 from __future__ import annotations
@@ -15,10 +19,11 @@ from typing import IO, cast
 from harness.support.errors import HostError
 
 DATA_BYTES_MAX = 1_000_000_000
-"""A larger data directory is not copied."""
+"""The maximum size of a data directory that is copied.  The backends enforce it when they write the archive."""
 
 
-def _digest(tar: tarfile.TarFile, entry: tarfile.TarInfo) -> str:
+def _hash_file(tar: tarfile.TarFile, entry: tarfile.TarInfo) -> str:
+    """Return the SHA-256 of a file in the archive.  For a sparse file, hash its layout and its data, not its holes."""
     content = cast(BufferedReader, tar.extractfile(entry))
     if entry.sparse is None:
         return file_digest(content, "sha256").hexdigest()
@@ -30,20 +35,21 @@ def _digest(tar: tarfile.TarFile, entry: tarfile.TarInfo) -> str:
 
 
 class DiskCopy:
-    """A tar archive in a file without a name, so that no exit leaves it behind.  `read` writes the archive.
+    """A tar archive in an unnamed temporary file, which no exit of the harness can leave behind.  `close` frees it.
 
-    `files` has the size and the hash of each file.
+    `write_archive` is called once, and must write the archive into the given file.  Raises HostError if that fails.
     """
 
-    def __init__(self, read: Callable[[IO[bytes]], None]) -> None:
+    def __init__(self, write_archive: Callable[[IO[bytes]], None]) -> None:
         self.archive = tempfile.TemporaryFile()  # noqa: SIM115
         self.files: dict[str, tuple[int, str]] = {}
+        """The size and the hash of each regular file, by its path."""
         try:
-            read(self.archive)
+            write_archive(self.archive)
             self.archive.seek(0)
             with tarfile.open(fileobj=self.archive) as tar:
                 for entry in filter(tarfile.TarInfo.isfile, tar):
-                    self.files[entry.name] = (entry.size, _digest(tar, entry))
+                    self.files[entry.name] = (entry.size, _hash_file(tar, entry))
             self.archive.seek(0)
         except (OSError, tarfile.TarError, HostError) as error:
             self.close()

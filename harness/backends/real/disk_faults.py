@@ -1,4 +1,12 @@
-"""Handlers of the faults on a node's disk: a restore from an older copy, writes that fail, and slow syncs."""
+"""Handlers for the faults on a real node's disk.
+
+    restore     the node restarts from an older copy of its disk
+    disk        the node's writes to files fail, for example because the disk is full
+    slow-disk   the node's syncs (fsync and the like) are delayed
+
+`RealFaults` calls `inject` when a fault starts, and `lift` when it ends.  `lift` returns the evidence for the history,
+in which "bites" is the number of observed effects.  `name` is the fault's id.  `handler.py` describes this interface.
+"""
 
 from __future__ import annotations
 
@@ -22,21 +30,24 @@ from harness.support.errors import HostError
 
 POLL_INTERVAL_S = 0.2
 EXIT_TIMEOUT_S = 10.0
-"""A node may take this long to end after a failed write."""
+"""The longest time that a node may take to exit after a failed write."""
 
 
 def is_write(op: Op, subject: Subject) -> bool:
-    """Return whether the operation counts for the proof of a `disk` fault."""
+    """Return whether the operation is a write that counts as evidence for a `disk` fault."""
     return bool(op.object) and op.action != "read" and (op.type in WORKLOADS or subject.kind.own_clients)
 
 
 def is_served(op: Op, answer: Answer) -> bool:
-    """Return whether the answer is usual with a working disk.  A service also refuses then, as for a wrong `cas`."""
+    """Return whether a node with a working disk could give this answer: success, or a refusal like a failed `cas`."""
     return answer.outcome == "ok" or (answer.outcome == "fail" and op.refusable)
 
 
 class OnRestores(Handler):
-    """Copies disks, and restarts the nodes from the copies.  A disk must have changed in between."""
+    """Copies the disks when the fault starts, and restarts the nodes from these copies when it ends.
+
+    Each disk that has changed in between is one effect.
+    """
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
@@ -75,22 +86,27 @@ class OnRestores(Handler):
 
 
 class OnDisks(Handler):
-    """Makes writes to files fail.  A node that ends meanwhile stays down, and restarts when the fault ends.
+    """Makes the nodes' writes to files fail.  A node that exits meanwhile stays down until the fault ends.
 
-    A disk image becomes really full.  A node that still serves writes may have reserved space, so all its writes are
-    then made to fail, as they are without an image.
+    If the fault asks for a full disk and the node has its own disk image, the image is really filled.  The node may
+    have reserved space, though.  So if it still serves writes, all its file writes are made to fail, as without an
+    image.
 
-    The kernel does not count the failures.  So the effects are the nodes that ended, and the clients' writes that
-    came to a running node: the contract makes the node write those to its disk.  A node may also report a count.
-    A server has no contract, so only the writes that it has not served count, and the errors in its output.
+    The kernel does not count failed writes, so the effects are inferred.  Each node that exits is one.  In addition:
+
+    - A node under the node contract must store each client write on its disk.  So each client write that was sent to
+      the running node counts.  The node may also report its own count, and the larger number is used.
+    - Other servers make no such promise.  For them, only the writes that they have not served count, or the disk errors
+      in their logs.
     """
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
-        self._ended: Counter[str] = Counter()
+        self._exits: Counter[str] = Counter()
         self._reported_before: dict[str, int] = {}
         self._writes_before: dict[str, int] = {}
-        self._only_full: dict[str, dict[int, int]] = {}  # fault -> node -> the writes that it had served before
+        # fault -> node whose image is full, but whose writes are not forced to fail -> the writes that it served before
+        self._only_full: dict[str, dict[int, int]] = {}
 
     async def inject(self, name: str, fault: Disk) -> Proof:
         only_full = self._only_full[name] = {}
@@ -105,38 +121,40 @@ class OnDisks(Handler):
                 else:
                     await self.machines.fail_writes(node, failing=True)
 
-        self._reported_before[name] = await self._reported(fault)
+        self._reported_before[name] = await self._reported_failures(fault)
         await self.states.undo_each(fault.nodes, fail)
-        self._writes_before[name] = self._writes(fault)
+        self._writes_before[name] = self._failed_writes(fault)
         self._tasks[name] = asyncio.ensure_future(self._watch(name, fault))
         return {"disks": len(fault.nodes), "filled": len(only_full)}
 
-    def _writes(self, fault: Disk) -> int:
+    def _failed_writes(self, fault: Disk) -> int:
+        """Return how many client writes of the whole run would count as failed on the fault's nodes."""
         if not self.run.subject.kind.contract:
             return sum(self.run.outcomes[node, False] for node in fault.nodes)
         return sum(self.run.writes[node] for node in fault.nodes)
 
     def _served_while_full(self, name: str, node: int) -> int:
+        """Return how many writes the node has served since its image was filled, or 0 if it is not in `_only_full`."""
         served = self.run.outcomes[node, True]
         return served - self._only_full.get(name, {}).get(node, served)
 
-    def _discount(self, name: str, node: int) -> None:
-        """Leave the writes that may have gone into reserved space out of the proof."""
+    def _discount_served_writes(self, name: str, node: int) -> None:
+        """Do not count the writes that the node has served on a full disk.  They may have gone into reserved space."""
         if self.run.subject.kind.contract:
             self._writes_before[name] += self._served_while_full(name, node)
         self._only_full[name].pop(node, None)
 
-    async def _look(self, name: str, node: int) -> None:
-        if (
-            not await self._has_ended(name, node)
-            and not self.states.is_dead(node)
-            and self._served_while_full(name, node)
-        ):
+    async def _poll_node(self, name: str, node: int) -> None:
+        """Notice if the node has exited.  If it still serves writes on a full disk, force them to fail."""
+        if await self._hold_if_exited(name, node) or self.states.is_dead(node):
+            return
+        if self._served_while_full(name, node):
             await self.machines.fail_writes(node, failing=True)
             if name in self._only_full:  # the fault may have been lifted meanwhile
-                self._discount(name, node)
+                self._discount_served_writes(name, node)
 
-    async def _reported(self, fault: Disk) -> int:
+    async def _reported_failures(self, fault: Disk) -> int:
+        """Return how many failed writes the fault's nodes have reported, in their status or in their logs."""
         count = 0
         for node in fault.nodes:
             if not self.run.subject.kind.contract:
@@ -149,50 +167,56 @@ class OnDisks(Handler):
     async def _watch(self, name: str, fault: Disk) -> None:
         while True:
             await asyncio.sleep(POLL_INTERVAL_S)
-            await asyncio.shield(self.states.undo_each(fault.nodes, partial(self._look, name)))
+            await asyncio.shield(self.states.undo_each(fault.nodes, partial(self._poll_node, name)))
 
-    async def _has_ended(self, name: str, node: int) -> bool:
-        """Return whether the node has ended by itself.  If the disk explains that, hold the node dead."""
+    async def _hold_if_exited(self, name: str, node: int) -> bool:
+        """Return whether the node has exited by itself.  If the failing disk explains that, keep the node dead."""
         reason = await asyncio.to_thread(self.machines.ended, node)
         if reason is not None and self.states.is_excused(node, reason):
-            self._ended[name] += 1
+            self._exits[name] += 1
             await self.states.hold_ended(name, node)
         return reason is not None
 
     async def lift(self, name: str, fault: Disk) -> Proof:
         await self._cancel(name)
         for node in fault.nodes:
-            self._discount(name, node)
+            self._discount_served_writes(name, node)
         del self._only_full[name]
-        writes = max(0, self._writes(fault) - self._writes_before.pop(name))
-        reported = max(0, await self._reported(fault) - self._reported_before.pop(name))
+        writes = max(0, self._failed_writes(fault) - self._writes_before.pop(name))
+        reported = max(0, await self._reported_failures(fault) - self._reported_before.pop(name))
         await self.clean_up(name, fault, restart=self.run.plan.machines.restart_after_disk_errors)
-        ended = self._ended.pop(name, 0)
+        ended = self._exits.pop(name, 0)
         return {"bites": max(writes, reported) + ended, "reported": reported, "writes": writes, "ended": ended}
 
     async def clean_up(self, name: str, fault: Disk, *, restart: bool = False) -> None:
-        async def repair(node: int) -> None:
+        """Make writes work again, unless another fault covers the node.  With `restart`, also restart the node."""
+
+        async def restore_writes(node: int) -> None:
             faults = self.states.failing_disks.get(node, set())
             try:
                 if faults == {name} and not self.states.is_dead(node):
                     await self.machines.fill_disk(node, full=False)
                     await self.machines.fail_writes(node, failing=False)
             except HostError:
-                await self._settle(name, node)
+                await self._wait_until_settled(name, node)
                 if not self.states.is_dead(node):
                     raise
-            await self._settle(name, node)
+            await self._wait_until_settled(name, node)
             if restart and faults == {name}:
                 await self.states.kill(name, node, wipe=False)
             faults.discard(name)
             await self.states.release(name, node)
 
-        await self.states.undo_each(fault.nodes, repair)
+        await self.states.undo_each(fault.nodes, restore_writes)
 
-    async def _settle(self, name: str, node: int) -> None:
-        """Wait until the node serves or has ended, because a write may have failed a moment ago."""
-        until = time.monotonic() + EXIT_TIMEOUT_S
-        while not await self._has_ended(name, node) and not self.states.is_stopped(node) and time.monotonic() < until:
+    async def _wait_until_settled(self, name: str, node: int) -> None:
+        """Wait until the node serves again or has exited.  It may still be reacting to a write that has just failed."""
+        deadline = time.monotonic() + EXIT_TIMEOUT_S
+        while (
+            not await self._hold_if_exited(name, node)
+            and not self.states.is_stopped(node)
+            and time.monotonic() < deadline
+        ):
             await asyncio.sleep(POLL_INTERVAL_S)
             with suppress(NoAnswer, KeyError, TypeError):
                 if (await self.control.status(node))["state"] == "serving":
@@ -200,45 +224,52 @@ class OnDisks(Handler):
 
 
 class OnSlowDisks(Handler):
-    """Delays syncs, and counts them.  A node that restarts or continues gets the delay again within LOOK_EVERY_S."""
+    """Delays the nodes' syncs.  Each delayed sync is one effect.
+
+    A pause or a kill ends the delay, so it is applied again every POLL_INTERVAL_S.
+    """
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
         self._in_force: dict[str, SlowDisk] = {}
-        self._before: dict[str, list[int]] = {}
+        self._syncs_before: dict[str, list[int]] = {}
 
-    async def _delay(self, node: int) -> None:
+    async def _apply_delay(self, node: int) -> None:
+        """Give the node the longest delay of the faults that cover it now, or none if the node is not running."""
         delays = [fault.delay_ms for fault in self._in_force.values() if node in fault.nodes]
         await self.machines.delay_syncs(node, 0 if self.states.is_stopped(node) else max(delays, default=0))
 
-    async def _count(self, fault: SlowDisk) -> list[int]:
-        """Return the delayed syncs of each node, and give it the delay of the faults that are in force now."""
+    async def _collect_counts(self, fault: SlowDisk) -> list[int]:
+        """Return the number of delayed syncs of each node so far, and apply the delays that are in force now."""
 
         async def renew(node: int) -> None:
-            await self.machines.delay_syncs(node, 0)
-            await self._delay(node)
+            await self.machines.delay_syncs(node, 0)  # the syncs are only counted when a delay ends
+            await self._apply_delay(node)
 
         await self.states.undo_each(fault.nodes, renew)
         return [self.machines.delayed_syncs[node] for node in fault.nodes]
 
     async def inject(self, name: str, fault: SlowDisk) -> Proof:
         self._in_force[name] = fault
-        self._before[name] = await self._count(fault)
+        self._syncs_before[name] = await self._collect_counts(fault)
         self._tasks[name] = asyncio.ensure_future(self._watch(fault))
         return {"disks": len(fault.nodes)}
 
     async def _watch(self, fault: SlowDisk) -> None:
         while True:
             await asyncio.sleep(POLL_INTERVAL_S)
-            with suppress(HostError):  # a process may end while strace attaches; the next look tries again
-                await asyncio.shield(self.states.for_each(fault.nodes, self._delay))
+            with suppress(HostError):  # a process may end while strace attaches; the next poll retries
+                await asyncio.shield(self.states.for_each(fault.nodes, self._apply_delay))
 
     async def lift(self, name: str, fault: SlowDisk) -> Proof:
         await self._cancel(name)
         del self._in_force[name]
-        syncs = [now - before for now, before in zip(await self._count(fault), self._before.pop(name), strict=True)]
+        syncs = [
+            now - before
+            for now, before in zip(await self._collect_counts(fault), self._syncs_before.pop(name), strict=True)
+        ]
         return {**node_proof(fault.nodes, sum(map(bool, syncs))), "bites": sum(syncs), "syncs": sum(syncs)}
 
     async def clean_up(self, name: str, fault: SlowDisk) -> None:
         del self._in_force[name]
-        await self._count(fault)
+        await self._collect_counts(fault)

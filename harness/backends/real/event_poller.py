@@ -1,4 +1,12 @@
-"""Fetches the events that the nodes report about themselves, by GET /events."""
+"""Fetches the events that nodes report about themselves, and records each of them once.
+
+A node numbers its events, and starts again after a restart.  GET /events?after=N returns a batch of the events after
+number N, the number of the last one ("next"), and how many the node had to drop before the batch ("lost").
+docs/reference/node-contract.md has the details.
+
+`RealBackend` calls `fetch` for each node at intervals, and `fetch_all` before a kill, before a pause and at the end of
+the run.  These calls may overlap, so a response may contain events that are already recorded.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +20,10 @@ from harness.backends.real.answers import ContractBroken, Count, NoAnswer
 from harness.backends.real.hosts import REQUEST_TIMEOUT_S
 from harness.plan.workloads.workload import Integer
 
-FETCHES_MAX, SMALL_BATCH = 50, 100
-"""A node's last events are fetched at most FETCHES_MAX times.  If fewer than FEW are new, no more are waiting."""
+FETCHES_MAX = 50
+"""The maximum number of requests in one call of `fetch_all`."""
+SMALL_BATCH = 100
+"""If a request brings fewer new events than this, the node has no more waiting."""
 RESERVED_EVENT_NAMES = (
     *("started", "starved", "clock", "broke-contract", "bad-exit", "events-lost", "harness-failed", "disk-unused"),
     *("telemetry", "ticks", "floors", "work", "memory", "heap", "traffic", "switch-lost", "repeated", "files-lost"),
@@ -23,7 +33,7 @@ RESERVED_EVENT_NAMES = (
     *("restart-took", "load-waited", "half-closed", "sent-lie", "control-run", "warm-up", "disk-unseen"),
     "never-written",
 )
-"""Events that only the harness records.  If a node reports an event with such a name, it is ignored."""
+"""The events that only the harness may record.  If a node reports an event with such a name, it is ignored."""
 EVENTS_RULE = '"events" is a list of {"name", "monotonic", "wall", "data"}, "next" the last one\'s number'
 
 
@@ -45,41 +55,46 @@ class EventsResponse(msgspec.Struct, frozen=True):
 
 
 class EventPoller:
-    """Fetches the nodes' events and records each once, until `close`.
+    """Fetches and records the events of all nodes, until `close` is called.
 
-    `get` fetches a route of a node's control API.  `record` records an event of a node, and `tell` one that the harness
-    itself has observed.  `breaks_contract` records an answer that breaks the node contract.  `clock_lead` gets the
-    first event of each life of a node, and returns how far the node's monotonic clock is ahead of its machine's.
+    The arguments are callbacks of the backend:
+
+        get                sends a GET request to a node's control API, and returns the JSON
+        record_reported    records an event that a node has reported
+        record_event       records an event that the harness has observed
+        record_violation   records that a response has broken the node contract
+        clock_lead         gets a node's first event after each start, and returns how far the node's monotonic clock
+                           is ahead of its machine's
     """
 
     def __init__(
         self,
         *,
         get: Callable[..., Awaitable[Any]],
-        record: Callable[[int, ReportedEvent], None],
-        tell: Callable[[int, str, dict[str, Any]], None],
-        breaks_contract: Callable[[int, str], None],
+        record_reported: Callable[[int, ReportedEvent], None],
+        record_event: Callable[[int, str, dict[str, Any]], None],
+        record_violation: Callable[[int, str], None],
         clock_lead: Callable[[int, ReportedEvent], Awaitable[int]],
     ) -> None:
         self._get = get
-        self._record = record
-        self._tell = tell
-        self._breaks_contract = breaks_contract
+        self._record_reported = record_reported
+        self._record_event = record_event
+        self._record_violation = record_violation
         self._clock_lead = clock_lead
-        self._leads: dict[tuple[int, int], int] = {}  # by node and life
-        self._heard: dict[int, int] = {}  # node -> the number of its last fetched event since its start
-        self._starts: dict[int, int] = {}
-        self._unheard: set[int] = set()  # nodes whose events broke the contract
+        self._leads: dict[tuple[int, int], int] = {}  # (node, incarnation) -> the result of `clock_lead`
+        self._cursors: dict[int, int] = {}  # node -> the number of its last fetched event since its start
+        self._incarnations: dict[int, int] = {}  # node -> how often it was killed
+        self._unreadable: set[int] = set()  # nodes whose events broke the contract
         self.closed = False
 
     def close(self) -> None:
         """Record no more events."""
         self.closed = True
 
-    def killed(self, node: int) -> None:
-        """Call this when a node is killed: after a restart, it numbers its events from the beginning."""
-        self._heard[node] = 0
-        self._starts[node] = self._starts.get(node, 0) + 1
+    def note_kill(self, node: int) -> None:
+        """Note that the node is killed.  After a restart, it numbers its events from the beginning."""
+        self._cursors[node] = 0
+        self._incarnations[node] = self._incarnations.get(node, 0) + 1
 
     async def fetch_all(self, node: int, timeout_s: float = REQUEST_TIMEOUT_S) -> bool:
         """Fetch events until none are waiting.  Return whether this succeeded.
@@ -87,46 +102,44 @@ class EventPoller:
         A node returns a limited number of events at a time, and has new ones meanwhile.
         """
         for _ in range(FETCHES_MAX):
-            before = self._heard.get(node, 0)
+            before = self._cursors.get(node, 0)
             if not await self.fetch(node, timeout_s):
                 return False
-            if self._heard.get(node, 0) - before < SMALL_BATCH:
+            if self._cursors.get(node, 0) - before < SMALL_BATCH:
                 return True
         return False
 
     async def fetch(self, node: int, timeout_s: float = REQUEST_TIMEOUT_S) -> bool:
-        """Fetch and record the node's new events.  Return whether the node answered, even if against the contract.
-
-        Another fetch may run at the same time.  Events that it has already recorded are left out.
-        """
-        start, after = self._starts.get(node, 0), self._heard.get(node, 0)
+        """Fetch and record one batch of new events.  Return whether the node responded, even with a bad response."""
+        incarnation, after = self._incarnations.get(node, 0), self._cursors.get(node, 0)
         try:
-            events = await self._ask(node, after, timeout_s)
+            batch = await self._request_events(node, after, timeout_s)
         except ContractBroken as error:
-            self._breaks_contract(node, str(error))
-            if node not in self._unheard:
-                self._unheard.add(node)
-                self._tell(node, "events-lost", {})
+            self._record_violation(node, str(error))
+            if node not in self._unreadable:
+                self._unreadable.add(node)
+                self._record_event(node, "events-lost", {})
             return True
         except NoAnswer:
             return False
-        if events.events and (node, start) not in self._leads:
-            self._leads.setdefault((node, start), await self._clock_lead(node, events.events[0]))
-        if self.closed or start != self._starts.get(node, 0):
-            return True
-        known = self._heard.get(node, 0) - after
-        self._heard[node] = max(events.next, self._heard.get(node, 0))
-        if events.lost and not known:
-            self._tell(node, "events-lost", {"count": events.lost})
-        for event in events.events[max(0, known - events.lost) :]:
+        if batch.events and (node, incarnation) not in self._leads:
+            self._leads.setdefault((node, incarnation), await self._clock_lead(node, batch.events[0]))
+        if self.closed or incarnation != self._incarnations.get(node, 0):
+            return True  # the run is over, or the node was killed during the request
+        # An overlapping call may have moved the cursor.  It has then recorded the first events of this batch.
+        already_fetched = self._cursors.get(node, 0) - after
+        self._cursors[node] = max(batch.next, self._cursors.get(node, 0))
+        if batch.lost and not already_fetched:
+            self._record_event(node, "events-lost", {"count": batch.lost})
+        for event in batch.events[max(0, already_fetched - batch.lost) :]:
             if event.name not in RESERVED_EVENT_NAMES:
-                self._record(node, replace(event, monotonic=event.monotonic - self._leads[node, start]))
+                self._record_reported(node, replace(event, monotonic=event.monotonic - self._leads[node, incarnation]))
         return True
 
-    async def _ask(self, node: int, after: int, timeout_s: float) -> EventsResponse:
+    async def _request_events(self, node: int, after: int, timeout_s: float) -> EventsResponse:
         """Return the node's events after number `after`.  Raises NoAnswer, or its subclass ContractBroken."""
-        told = await self._get(node, "/events", timeout_s, after=str(after))
+        body = await self._get(node, "/events", timeout_s, after=str(after))
         try:
-            return msgspec.convert(told, EventsResponse)
+            return msgspec.convert(body, EventsResponse)
         except msgspec.ValidationError as error:
             raise ContractBroken(f"GET /events: {error}, and the contract says: {EVENTS_RULE}") from None

@@ -1,8 +1,14 @@
-"""Starts faults on real nodes, confirms their start, and ends them.
+"""`RealFaults` starts and ends the faults of a run on real nodes.
 
-`handlers` has one handler for each kind of fault.  If the start of a fault fails, the handler takes the fault back.  If
-this fails, or if a fault cannot be ended, the run ends (`broke`).  Otherwise the mesh would be judged under a fault
-that the history says is over.
+`RealBackend` calls `inject` and `lift` at the planned times.  Both return at once.  They run the handler for that kind
+of fault (see `handlers.py`) in a task, and report the result to a callback.  Different faults run concurrently, but the
+end of a fault always waits for its start.
+
+The history must agree with what is really in force.  Otherwise the nodes would be judged under a fault that the history
+says is over.  So:
+
+- If a start fails, the handler cleans up what it has done so far, and the run continues without this fault.
+- If that cleanup fails, or if a fault cannot be ended, the run is aborted.
 """
 
 from __future__ import annotations
@@ -24,13 +30,13 @@ from harness.backends.real.node_states import BeforePause, NodeStates
 from harness.support.errors import HostError
 
 HANDLER_ERRORS = (HostError, NoAnswer, ToxiproxyError, OSError)
+"""The errors by which a handler says that a step has failed.  Any other exception is a bug of the harness."""
 
 
 class RealFaults:
-    """Starts and ends faults on `hosts`.  `states` knows which nodes are dead or paused.
+    """Starts and ends faults on `hosts`.  Its attribute `states` knows which nodes are dead or paused.
 
-    `before_kill` is called just before a node is killed, and `before_restart` just before it starts again.
-    `broke` ends the run if a fault cannot be undone.
+    `abort` is called with a reason if the run cannot continue.  `NodeStates` describes the other callbacks.
     """
 
     def __init__(
@@ -40,7 +46,7 @@ class RealFaults:
         transport: str,
         before_kill: Callable[[int], Any],
         before_restart: Callable[[int], None],
-        broke: Callable[[str], None],
+        abort: Callable[[str], None],
         before_pause: BeforePause | None = None,
         after_restart: Callable[[int, int], None] | None = None,
         run: RunState | None = None,
@@ -57,77 +63,78 @@ class RealFaults:
         )
         context = HandlerContext(hosts, self.states, transport, Interference(self.states.is_stopped), run)
         self._handlers = {kind: handler(context) for kind, handler in handlers.items()}
-        self._broke = broke
-        self._chains: dict[str, asyncio.Task[None]] = {}
-        self._link_starts: set[asyncio.Task[None]] = set()
-        self._failed: dict[str, str] = {}
+        self._abort = abort
+        self._last_steps: dict[str, asyncio.Task[None]] = {}  # fault id -> the task of its latest start or end
+        self._link_starts: set[asyncio.Task[None]] = set()  # the starts of link faults that are still in flight
+        self._start_errors: dict[str, str] = {}  # fault id -> why its start has failed
 
     def _handler(self, planned: PlannedFault) -> Handler:
         return self._handlers[type(planned.fault)]
 
     async def prepare(self, planned: Sequence[PlannedFault]) -> None:
-        """Let each handler prepare for its faults."""
+        """Give each handler the planned faults of its kind, so that it can take measurements before they start."""
         for kind, handler in self._handlers.items():
-            await handler.prepare([one.fault for one in planned if type(one.fault) is kind])
+            await handler.prepare([entry.fault for entry in planned if type(entry.fault) is kind])
 
     def inject(self, planned: PlannedFault, done: FaultDone) -> None:
         """Start a fault, and call `done` when the start is confirmed or has failed."""
-        self._chain(planned, self._injecting(planned, done))
+        self._enqueue(planned, self._inject(planned, done))
         if isinstance(planned.fault, LinksFault):
-            self._link_starts.add(self._chains[planned.id])
-            self._chains[planned.id].add_done_callback(self._link_starts.discard)
+            self._link_starts.add(self._last_steps[planned.id])
+            self._last_steps[planned.id].add_done_callback(self._link_starts.discard)
 
     def lift(self, planned: PlannedFault, done: FaultDone) -> None:
-        """End a fault.  If its start is still under way, wait for it first."""
-        self._chain(planned, self._lifting(planned, done))
+        """End a fault, and call `done` with its evidence.  If its start is in flight, wait for that first."""
+        self._enqueue(planned, self._lift(planned, done))
 
-    async def settled(self) -> None:
-        """Wait for all starts and ends of faults that are under way."""
-        if self._chains:
-            await asyncio.wait(list(self._chains.values()))
+    async def wait_until_settled(self) -> None:
+        """Wait for all starts and ends of faults that are in flight."""
+        if self._last_steps:
+            await asyncio.wait(list(self._last_steps.values()))
 
     async def close(self) -> None:
-        """Cancel all starts and ends that are under way.  Faults in force end when the cluster is stopped."""
-        for task in self._chains.values():
+        """Cancel all starts and ends that are in flight.  Faults in force end when the cluster is stopped."""
+        for task in self._last_steps.values():
             task.cancel()
-        await asyncio.gather(*self._chains.values(), return_exceptions=True)
+        await asyncio.gather(*self._last_steps.values(), return_exceptions=True)
         for handler in self._handlers.values():
             await handler.close()
 
-    def _chain(self, planned: PlannedFault, work: Any) -> None:
-        former = self._chains.get(planned.id)
+    def _enqueue(self, planned: PlannedFault, step: Any) -> None:
+        """Run the coroutine `step` in a task, after the previous step of the same fault."""
+        previous = self._last_steps.get(planned.id)
 
-        async def after() -> None:
-            if former is not None:
-                await asyncio.wait([former])
+        async def run_after_previous() -> None:
+            if previous is not None:
+                await asyncio.wait([previous])
             try:
-                await work
-            except Exception as error:  # a bug of the harness: without this line, the run would never end
-                self._broke(f"{planned.id}: {type(error).__name__}: {error}")
+                await step
+            except Exception as error:  # a bug of the harness; the runner would wait for `done` forever
+                self._abort(f"{planned.id}: {type(error).__name__}: {error}")
 
-        self._chains[planned.id] = asyncio.ensure_future(after())
+        self._last_steps[planned.id] = asyncio.ensure_future(run_after_previous())
 
-    async def _injecting(self, planned: PlannedFault, done: FaultDone) -> None:
+    async def _inject(self, planned: PlannedFault, done: FaultDone) -> None:
         try:
             evidence = await self._handler(planned).inject(planned.id, planned.fault)
         except HANDLER_ERRORS as error:
-            self._failed[planned.id] = str(error)
-            await self._undo(planned)
+            self._start_errors[planned.id] = str(error)
+            await self._clean_up(planned)
             done({}, str(error))
             return
         done(evidence, None)
 
-    async def _undo(self, planned: PlannedFault) -> None:
+    async def _clean_up(self, planned: PlannedFault) -> None:
         """Undo a fault whose start has failed."""
         try:
             await self._handler(planned).clean_up(planned.id, planned.fault)
         except HANDLER_ERRORS as error:
-            cause = self._failed[planned.id]
-            self._broke(f"{planned.id} was put in force in part ({cause}), and could not be undone: {error}")
+            cause = self._start_errors[planned.id]
+            self._abort(f"{planned.id} was put in force in part ({cause}), and could not be undone: {error}")
 
-    async def _lifting(self, planned: PlannedFault, done: FaultDone) -> None:
-        if planned.id in self._failed:
-            done({}, f"was never in force: {self._failed[planned.id]}")
+    async def _lift(self, planned: PlannedFault, done: FaultDone) -> None:
+        if planned.id in self._start_errors:
+            done({}, f"was never in force: {self._start_errors[planned.id]}")
             return
         if self._link_starts:  # a node must not restart, nor a link open, ahead of a link fault that began earlier
             await asyncio.wait(self._link_starts)
@@ -135,7 +142,7 @@ class RealFaults:
             evidence = await self._handler(planned).lift(planned.id, planned.fault)
         except HANDLER_ERRORS as error:
             done({}, f"could not be lifted: {error}")
-            self._broke(f"{planned.id} could not be lifted: {error}")
+            self._abort(f"{planned.id} could not be lifted: {error}")
             return
         lost = self.states.lost_skew(planned.id)
         done(evidence if lost is None else {**evidence, "fault_lost": lost}, None)

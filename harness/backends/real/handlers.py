@@ -1,9 +1,17 @@
-"""One handler for each kind of fault on real nodes.  It starts the fault, observes its effect, and ends it.
+"""The table of fault handlers for real nodes, and the handlers for partitions, pauses, kills and other basic faults.
 
-The evidence of a fault has `bites`, the number of observed effects.  For UDP links, the relay counts them.  For TCP
-links, Toxiproxy counts nothing, so the nodes that dial the links are asked (`proof`).  For faults on nodes, the state
-of the process or its clock is observed.  `bit` is the number of nodes or links with an effect, and `of` the number that
-should have one.
+`RealFaults` looks up each fault in `HANDLERS`.  It calls `inject` to start the fault, and `lift` to end it.  If
+`inject` fails, it calls `clean_up`.  `name` is always the fault's id.  `handler.py` describes this interface.
+
+A fault only counts if its effect was observed, so `lift` returns a *proof* with these keys:
+
+    bites   the number of observed effects (hits)
+    bit     the number of nodes or links that showed an effect
+    of      the number of nodes or links that should have shown one
+
+For a fault on nodes, the handler observes the process or its clock.  A fault on links is a *toxic* on the *relay*: a
+rule in the proxy that all links pass through.  Our UDP relay counts what its toxics do.  Toxiproxy, the relay for TCP,
+does not, so the nodes are asked about their links (see `link_proof.py`).
 """
 
 from __future__ import annotations
@@ -58,28 +66,30 @@ from harness.support.errors import HostError
 
 
 class OnLinks(Handler):
-    """Cuts or disturbs links by toxics on the relay."""
+    """Delays, disturbs or partitions links with toxics on the relay."""
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
         self._proofs: dict[str, LinkProof] = {}
 
     async def prepare(self, faults: list[Cut | Link]) -> None:
+        """Measure the normal round trips of the TCP links that a fault will slow down."""
         slowed = {link for fault in faults if isinstance(fault, Link) for link in fault.links}
         if slowed and self.context.transport != "quic" and self._has_peer_lists():
-            await self._observed(Link(links=tuple(sorted(slowed)))).learn_round_trips()
+            await self._observed_proof(Link(links=tuple(sorted(slowed)))).learn_round_trips()
 
     def _has_peer_lists(self) -> bool:
+        """Return whether the nodes describe their connections in GET /status."""
         return self.context.run is None or "peers" in self.run.subject.offers
 
-    def _observed(self, fault: Cut | Link) -> ObservedProof:
+    def _observed_proof(self, fault: Cut | Link) -> ObservedProof:
         return ObservedProof(fault, self.control.agents(), self.control.status, self.context.interference)
 
     async def inject(self, name: str, fault: Cut | Link) -> Proof:
         if self.context.transport == "quic":
             proof: LinkProof = CountedProof(cast(RelayNetwork, self.network).server, name, fault)
         elif self._has_peer_lists():
-            proof = self._observed(fault)
+            proof = self._observed_proof(fault)
         else:
             proof = UncountedProof()
         await proof.begin()
@@ -101,7 +111,7 @@ class OnLinks(Handler):
 
 
 class OnPartitions(OnLinks):
-    """Cuts links by toxics on the relay, or by rules in the nodes' packet filters."""
+    """Partitions the network with toxics on the relay, or with rules in the nodes' packet filters."""
 
     async def inject(self, name: str, fault: Cut | Link) -> Proof:
         if not _is_by_filter(fault):
@@ -113,16 +123,16 @@ class OnPartitions(OnLinks):
     async def lift(self, name: str, fault: Cut | Link) -> Proof:
         if not _is_by_filter(fault):
             return await super().lift(name, fault)
-        dropped = await self._allow(name, fault.links)
+        dropped = await self._remove_filters(name, fault.links)
         return {"bites": dropped, "dropped": dropped}
 
     async def clean_up(self, name: str, fault: Cut | Link) -> None:
         if _is_by_filter(fault):
-            await self._allow(name, fault.links)
+            await self._remove_filters(name, fault.links)
         else:
             await super().clean_up(name, fault)
 
-    async def _allow(self, name: str, links: Links | LinkBlocks) -> int:
+    async def _remove_filters(self, name: str, links: Links | LinkBlocks) -> int:
         """Remove the packet filters' rules for the fault `name`.  Return how many packets they have dropped."""
         peers, dropped = _blocked_peers(links), []
 
@@ -134,7 +144,7 @@ class OnPartitions(OnLinks):
 
 
 class OnDisconnects(Handler):
-    """Disconnects nodes from the network that connects them to all peers."""
+    """Disconnects nodes from the network that they share with their peers."""
 
     async def inject(self, name: str, fault: Disconnect) -> Proof:
         self.context.interference.in_force[name] = fault
@@ -142,10 +152,10 @@ class OnDisconnects(Handler):
         return {"disconnected": len(fault.nodes)}
 
     async def lift(self, name: str, fault: Disconnect) -> Proof:
-        without = [not await self.network.is_connected(node) for node in fault.nodes]
+        is_offline = [not await self.network.is_connected(node) for node in fault.nodes]
         await self.states.undo_each(fault.nodes, partial(self.network.set_connected, connected=True))
         del self.context.interference.in_force[name]
-        return node_proof(fault.nodes, sum(without))
+        return node_proof(fault.nodes, sum(is_offline))
 
     async def clean_up(self, name: str, fault: Disconnect) -> None:
         await self.states.undo_each(fault.nodes, self._connect)
@@ -157,29 +167,33 @@ class OnDisconnects(Handler):
 
 
 class OnPauses(Handler):
-    """Pauses processes.  Until the fault is lifted, each process must stand still and must not answer."""
+    """Pauses processes.  The evidence is that each is still stopped, and does not answer, when the fault ends."""
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
-        self._found_dead: dict[str, list[int]] = {}
+        self._dead_at_start: dict[str, list[int]] = {}
 
     async def inject(self, name: str, fault: Pause) -> Proof:
         await self.states.for_each(fault.nodes, partial(self.states.pause, name))
-        self._found_dead[name] = list(filter(self.states.is_dead, fault.nodes))
+        self._dead_at_start[name] = list(filter(self.states.is_dead, fault.nodes))
         return {"paused": len(fault.nodes)}
 
     async def lift(self, name: str, fault: Pause) -> Proof:
-        still = sum(await asyncio.gather(*map(self.states.stands_still, fault.nodes)))
+        frozen = sum(await asyncio.gather(*map(self.states.stands_still, fault.nodes)))
         await self.clean_up(name, fault)
-        always_dead = sum(map(self.states.is_held, self._found_dead.pop(name)))
-        return {**node_proof(fault.nodes, still), "bites": still - always_dead}
+        # Pausing a node that another fault has kept dead all the time is no effect.
+        dead_throughout = sum(map(self.states.is_held, self._dead_at_start.pop(name)))
+        return {**node_proof(fault.nodes, frozen), "bites": frozen - dead_throughout}
 
     async def clean_up(self, name: str, fault: Pause) -> None:
         await self.states.undo_each(fault.nodes, partial(self.states.release, name))
 
 
 class OnPausedHolders(Handler):
-    """Under the node contract, the clients are the run's own.  These already send nothing during their pause."""
+    """Handles the pause of a client that holds a lock, for which there is nothing to do.
+
+    Under the node contract, the clients run inside the harness, and already send nothing during their pause.
+    """
 
     async def inject(self, name: str, fault: PauseHolder) -> Proof:
         return {}
@@ -192,37 +206,43 @@ class OnPausedHolders(Handler):
 
 
 class OnKills(Handler):
-    """Kills processes.
+    """Kills processes, and restarts them when the fault ends.
 
-    Each node must stop answering and come back as a new process, after a wipe with an empty disk.  After a power
-    loss, which only some machines have, an unsynced test write must be gone.  They watch whether the subject uses
-    the disk.  Damage must have changed a file.
+    The evidence is that each node stops answering, and comes back as a new process.  `fault.disk` says what happens to
+    the node's disk, and may need further evidence:
+
+        keep            nothing happens
+        wipe            the disk must be empty at the restart
+        lose-unsynced   a power loss: a test write that was not synced must be gone.  Only some machines can do this,
+                        and they also watch whether the subject uses its disk at all
+        any other       a file is damaged, and must really have changed
     """
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
-        self._disks_hit: dict[str, list[int]] = {}
+        self._disks_hit: dict[str, list[int]] = {}  # fault -> the nodes whose disks have lost power or were damaged
 
     async def inject(self, name: str, fault: Kill) -> Proof:
-        hit = self._disks_hit[name] = []
-        changes: dict[int, str] = {}
+        affected = self._disks_hit[name] = []
+        changes: dict[int, str] = {}  # node -> a description of the damage
 
         async def kill(node: int) -> None:
             if fault.disk == "lose-unsynced":
                 await self.network.silence(node)
             await self.states.kill(name, node, wipe=fault.disk == "wipe")
             if fault.disk == "lose-unsynced" and self.states.is_dead(node) and await self._lose_power(name, node):
-                hit.append(node)
+                affected.append(node)
             if fault.disk in DAMAGES and self.states.is_dead(node):
                 changes[node] = await self.machines.damage(node, fault.disk, name)
                 if changes[node]:
-                    hit.append(node)
+                    affected.append(node)
                     self.run.record_event(node, EXCUSED, {"fault": name, "why": changes[node]})
 
         await self.states.for_each(fault.nodes, kill)
         return {"killed": len(fault.nodes), **proof_of(changes)}
 
     async def _lose_power(self, fault: str, node: int) -> bool:
+        """Drop the dead node's unsynced data, and record what was lost.  Return whether the power loss has worked."""
         before = await asyncio.to_thread(file_sizes, self.machines.data_directories().get(node))
         has_lost = await self.machines.lose_power(node)
         after = await asyncio.to_thread(file_sizes, self.machines.data_directories().get(node))
@@ -233,22 +253,28 @@ class OnKills(Handler):
         return has_lost
 
     async def lift(self, name: str, fault: Kill) -> Proof:
-        await self._let_go(name, fault)
-        hit = self._disks_hit.pop(name)
-        bit = sum(map(self.states.death_was_observed, fault.nodes if fault.disk in ("keep", "wipe") else hit))
-        return {**node_proof(fault.nodes, bit), "disk": fault.disk}
+        await self._release_nodes(name, fault)
+        affected = self._disks_hit.pop(name)
+        candidates = fault.nodes if fault.disk in ("keep", "wipe") else affected
+        observed_deaths = sum(map(self.states.death_was_observed, candidates))
+        return {**node_proof(fault.nodes, observed_deaths), "disk": fault.disk}
 
     async def clean_up(self, name: str, fault: Kill) -> None:
-        if fault.disk != "keep":  # no evidence would excuse the writes that were only on this disk
+        # The disk may already have lost writes.  Without this fault's proof, checkers would blame the node for that.
+        if fault.disk != "keep":
             raise HostError("a disk may be lost")
-        await self._let_go(name, fault)
+        await self._release_nodes(name, fault)
 
-    async def _let_go(self, name: str, fault: Kill) -> None:
+    async def _release_nodes(self, name: str, fault: Kill) -> None:
         await self.states.undo_each(fault.nodes, partial(self.states.release, name))
 
 
 class OnSkews(Handler):
-    """Changes wall clocks.  Each node's own clock must show the offset, or the flips in the mode "strobe"."""
+    """Shifts wall clocks.  The evidence is that each node's own clock shows the offset.
+
+    In the mode "strobe", the offset flips on and off, and the observed flips are counted.  In the mode "step", the
+    offset stays after the fault.
+    """
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
@@ -259,25 +285,29 @@ class OnSkews(Handler):
         self.states.skew_stops.begin(name)
         await self.states.for_each(fault.nodes, partial(self.states.set_skew, name, offset))
         if fault.mode == "strobe":
-            self._flips[name] = {node: int(bool(self.states.clocks.shown(name, node))) for node in fault.nodes}
+            self._flips[name] = {node: int(bool(self.states.clocks.was_observed(name, node))) for node in fault.nodes}
             self._tasks[name] = asyncio.ensure_future(self._strobe(name, fault, offset))
         return {"clocks": len(fault.nodes)}
 
     async def _strobe(self, name: str, fault: Skew, offset: int) -> None:
-        """Turn the offset off and on after each period, until cancelled.  A node that restarts delays no other."""
-        begun, period_s = time.monotonic(), fault.period_ms / 1000
-        on = dict.fromkeys(fault.nodes, True)
+        """Turn the offset off and on after each period, until cancelled.
+
+        Each node has its own task, so that a node that is restarting does not delay the others.
+        """
+        start_s, period_s = time.monotonic(), fault.period_ms / 1000
+        is_on = dict.fromkeys(fault.nodes, True)
 
         async def flip(node: int) -> None:
-            on[node] = not on[node]
-            await self.states.set_skew(name, offset if on[node] else 0, node)
-            if on[node] and not self.states.is_held(node):
-                self._flips[name][node] += bool(self.states.clocks.shown(name, node))
+            is_on[node] = not is_on[node]
+            await self.states.set_skew(name, offset if is_on[node] else 0, node)
+            if is_on[node] and not self.states.is_held(node):
+                self._flips[name][node] += bool(self.states.clocks.was_observed(name, node))
 
         async def keep_flipping(node: int) -> None:
             while True:
                 # The offset goes off at odd multiples of the period, so a late node falls into step again.
-                await asyncio.sleep((begun + on[node] * period_s - time.monotonic()) % (2 * period_s))
+                phase_s = period_s if is_on[node] else 0
+                await asyncio.sleep((start_s + phase_s - time.monotonic()) % (2 * period_s))
                 with suppress(NoAnswer):  # the node may have crashed; otherwise the next flip sets its clock
                     await self.states.for_each([node], flip)
 
@@ -292,8 +322,8 @@ class OnSkews(Handler):
 
         async def end(node: int) -> None:
             await self.states.observe_clock(node)
-            shown = self.states.clocks.shown(name, node)
-            if shown is None and fault.mode == "step":  # a step stays, and is observed when the node continues
+            shown = self.states.clocks.was_observed(name, node)
+            if shown is None and fault.mode == "step":  # a step stays, so it is checked when the node resumes
                 shown = self.states.is_held(node)
             seen.append(bool(shown or counts.get(node) or self.states.skew_stops.has_stopped(name, node)))
             if fault.mode != "step":
@@ -305,30 +335,30 @@ class OnSkews(Handler):
         return {**node_proof(fault.nodes, sum(seen)), "bites": flips or sum(seen), "flips": flips}
 
     async def clean_up(self, name: str, fault: Skew) -> None:
-        turned = [node for node in fault.nodes if self.states.clocks.turned_by(name, node)]
-        await self.states.undo_each(turned, partial(self.states.set_skew, name, 0))
+        skewed = [node for node in fault.nodes if self.states.clocks.has_skew(name, node)]
+        await self.states.undo_each(skewed, partial(self.states.set_skew, name, 0))
         self.states.skew_stops.end(name, fault, time.monotonic_ns())
 
 
 class OnByzantine(Handler):
-    """Makes nodes follow a Byzantine strategy.  The nodes count their lies.
+    """Makes nodes follow a Byzantine strategy.  The evidence is the nodes' own count of their lies.
 
-    On a paused node, a strategy begins or ends when the node continues.
+    On a paused node, the strategy begins or ends when the node resumes.
     """
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
-        self._liars: dict[str, list[int]] = {}  # fault -> the nodes that follow its strategy
+        self._byzantine: dict[str, list[int]] = {}  # fault -> the nodes that follow its strategy
 
     async def inject(self, name: str, fault: Byzantine) -> Proof:
-        liars = self._liars[name] = []
+        started = self._byzantine[name] = []
 
         async def start(node: int) -> None:
             await cast(ContractControl, self.control).set_strategy(node, name, fault.strategy)
-            liars.append(node)
+            started.append(node)
 
         await self.states.for_each(fault.nodes, start, running=True)
-        return {"liars": len(liars)}
+        return {"liars": len(started)}
 
     async def lift(self, name: str, fault: Byzantine) -> Proof:
         lies = dict.fromkeys(fault.nodes, 0)
@@ -336,7 +366,7 @@ class OnByzantine(Handler):
         async def stop(node: int) -> None:
             lies[node] = await cast(ContractControl, self.control).set_strategy(node, name, None)
 
-        await self.states.undo_each(self._liars.pop(name), stop, running=True)
+        await self.states.undo_each(self._byzantine.pop(name), stop, running=True)
         return {"bites": sum(lies.values()), **{f"node{node}": count for node, count in lies.items()}}
 
     async def clean_up(self, name: str, fault: Byzantine) -> None:
@@ -369,12 +399,13 @@ HANDLERS: Handlers = {
 
 
 def _is_by_filter(fault: Cut | Link) -> bool:
+    """Return whether the fault is a partition by packet filters, and not by the relay."""
     return isinstance(fault, Cut) and fault.by == "filter"
 
 
 def _blocked_peers(links: Links | LinkBlocks) -> dict[int, list[int]]:
     """Return, for each node, the peers whose packets it must drop."""
-    found: dict[int, list[int]] = {}
+    peers: dict[int, list[int]] = {}
     for source, target in links:
-        found.setdefault(target, []).append(source)
-    return found
+        peers.setdefault(target, []).append(source)
+    return peers

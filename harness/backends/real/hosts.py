@@ -1,7 +1,18 @@
-"""A cluster of real nodes has three parts: its machines, its network, and the control of its subject.
+"""`Hosts` is a cluster of real nodes.  It joins the three parts that each real backend supplies.
 
-Faults use the parts directly.  `Hosts` has only the steps that need more than one part.  Every method may raise
-HostError.  `machines` says what an instance is.
+    Machines      start, kill and pause processes or containers, and reach their disks (machines.py)
+    Network       connects the nodes, and injects faults into the links
+    NodeControl   installs the subject (the system under test), and sends requests to it
+
+`RealBackend` and the fault handlers mostly use these parts directly.  `Hosts` has only the steps that need several
+parts, such as starting the cluster.  Every method may raise HostError.
+
+An *instance* is one process or container with its disk.  In a cluster of N nodes, instance n is node n.  Two faults
+start further instances:
+
+    twin       instance N + n has the identity of node n, and runs at the same time.  Some peers talk with the twin:
+               they are its *side*.  The others talk with the original
+    stranger   instance 2N + n belongs to another cluster, and runs at the address of the dead node n
 """
 
 from __future__ import annotations
@@ -24,9 +35,11 @@ from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
 
 BYZANTINE_MODULE = "faults.byzantine"
-"""The program that runs as a Byzantine node, whatever the subject is."""
+"""The Python module that runs in place of the subject on a Byzantine node."""
 NO_NETWORK = "these nodes have no network of their own"
+"""The error of a network that cannot disconnect a node or filter its packets."""
 REQUEST_TIMEOUT_S = 2.0
+"""The default timeout of the harness's own requests to a node, such as GET /status."""
 T = TypeVar("T")
 Sides = Mapping[int, frozenset[int]]
 """For each node that has a twin, the nodes that talk with the twin."""
@@ -47,7 +60,7 @@ class ClockLead(NamedTuple):
 
 
 class Network(ABC):
-    """The links between the nodes.  Methods that are not async block."""
+    """The links between the nodes.  Methods that are not async block, so call them in a thread."""
 
     def __init__(self, machines: Machines) -> None:
         self._seat, self._plan, self._cluster = machines.seat, machines.plan, machines.plan.cluster
@@ -60,46 +73,51 @@ class Network(ABC):
         """Make a link from every node to every other."""
 
     def make_ordinary(self) -> None:
-        """Give the links their latency and loss without faults, unless they have had them from the start."""
+        """Give each link the latency and loss that it has without faults, unless `start` has already done so."""
         return
 
     @abstractmethod
-    def apply(self, name: str, fault: Cut | Link) -> Proof: ...
+    def apply(self, name: str, fault: Cut | Link) -> Proof:
+        """Put the fault with the id `name` on its links, and return the confirmation for the history."""
 
     @abstractmethod
-    def lift(self, name: str, fault: Cut | Link) -> Proof: ...
+    def lift(self, name: str, fault: Cut | Link) -> Proof:
+        """Remove the fault from its links, and return its effects if this network counts them."""
 
     @abstractmethod
     def add(self, instances: Iterable[int]) -> None:
-        """Make the links from `instances` to their peers, unless they exist."""
+        """Create the links from `instances` to their peers, unless they exist."""
 
     @abstractmethod
     def route(self, sides: Sides) -> None:
-        """Let each link lead where `wiring.reached` says."""
+        """Connect each link to a twin, to an original or to nothing, as `relay_network.reached_instance` says."""
 
     @abstractmethod
-    def traffic(self, instance: int) -> Traffic: ...
+    def traffic(self, instance: int) -> Traffic:
+        """Return the bytes that the instance has exchanged with its peers so far."""
 
     def received(self, node: int) -> int | None:
         """Return the bytes that have reached the node so far, or None if they are not counted."""
         return None
 
     @abstractmethod
-    def _set_silent(self, node: int, *, silent: bool) -> None: ...
+    def _set_silent(self, node: int, *, silent: bool) -> None:
+        """Start or stop hiding from the node's peers that its connections have closed."""
 
     async def silence(self, node: int) -> None:
-        """Before a power loss: let the node's peers see no end of a connection, until the node starts again."""
+        """Hide the node's death from its peers until it restarts.  A machine that loses power closes no connections."""
         if self._plan.machines.silent_power_loss and node not in self._silent:
             self._silent.add(node)
             await asyncio.to_thread(self._set_silent, node, silent=True)
 
     async def before_start(self, instance: int) -> None:
+        """Undo `silence` for the address at which the instance is about to start."""
         if (seat := self._seat(instance)) in self._silent:
             self._silent.remove(seat)
             await asyncio.to_thread(self._set_silent, seat, silent=False)
 
     async def set_connected(self, node: int, *, connected: bool) -> None:
-        """Take the node's network away or give it back, and confirm this.  Its control API can still be reached."""
+        """Disconnect the node from its peers, or reconnect it, and confirm this.  Its control API stays reachable."""
         raise HostError(NO_NETWORK)
 
     async def is_connected(self, node: int) -> bool:
@@ -115,10 +133,11 @@ class Network(ABC):
         raise HostError(NO_NETWORK)
 
     async def start_problem(self) -> str | None:
-        """Return one line if this network has harmed the nodes without any fault.  That may explain a failed start."""
+        """Return one line if the network has harmed the nodes without any fault.  That may explain a failed start."""
         return None
 
     def broken(self) -> str | None:
+        """Return one line if a process of this network has failed, or else None."""
         return None
 
     @abstractmethod
@@ -126,7 +145,7 @@ class Network(ABC):
 
 
 class NodeControl(ABC):
-    """Sets up the subject on the machines, and talks to it: by the node contract, or by an adapter's clients."""
+    """Installs the subject on the machines, and talks to it: through its HTTP control API, or a user's adapter."""
 
     network_name: str
 
@@ -136,21 +155,23 @@ class NodeControl(ABC):
 
     @abstractmethod
     def install(self, instance: int) -> Awaitable[None]:
-        """Make all that a dead instance needs to start.  An existing disk stays."""
+        """Create all that a dead instance needs to start.  An existing disk is kept."""
 
     @abstractmethod
     async def start(self) -> None:
         """Install all nodes, and start those that are present.  Return when these are ready."""
 
     @abstractmethod
-    async def restart(self, instance: int) -> None: ...
+    async def restart(self, instance: int) -> None:
+        """Start a dead instance that is already installed."""
 
     @abstractmethod
-    async def invoke(self, instance: int, op: Op) -> Answer: ...
+    async def invoke(self, instance: int, op: Op) -> Answer:
+        """Send one client operation to the instance, and return the answer."""
 
     @abstractmethod
     async def status(self, instance: int, timeout_s: float = REQUEST_TIMEOUT_S) -> Any:
-        """Return at least the instance's "state" and its "wall" clock.  Raises NoAnswer."""
+        """Return the instance's status, with at least its "state" and its "wall" clock.  Raises NoAnswer."""
 
     @abstractmethod
     async def leave(self, node: int) -> None:
@@ -158,31 +179,33 @@ class NodeControl(ABC):
 
     @abstractmethod
     async def set_clock(self, node: int, offset_ns: int) -> None:
-        """Set how much the wall clock of a running node is off.  Raises NoAnswer."""
+        """Set the offset of a running node's wall clock.  Raises NoAnswer."""
 
     @abstractmethod
     async def preset_clock(self, node: int, offset_ns: int) -> None:
-        """Do the same for a dead or paused node, just before it runs again."""
+        """Set the offset of a dead or paused node's wall clock, just before the node runs again."""
 
     def clock_lead(self) -> ClockLead:
+        """Return how far the clocks of the nodes' machine are ahead.  They are not, if the harness runs there too."""
         return ClockLead()
 
     def take_events(self) -> list[tuple[int, str, int, dict[str, Any]]]:
-        """Return the events that nodes have sent unasked since the last call: node, name, monotonic time and data."""
+        """Return the events that nodes have pushed since the last call: node, name, monotonic time and data."""
         return []
 
     def ends_run(self) -> bool:
-        """Return whether a node has failed so that the rest of the run would show nothing more.
+        """Return whether the run should end early, because a node has failed and the rest would show nothing more.
 
         Raises CannotFollow if the nodes do more than the harness can carry out.
         """
         return False
 
     async def observe_after_load(self) -> None:
-        """Observe what only shows after the last operation.  A run that is given up does not come here."""
+        """Observe what only shows after the last operation.  This is not called if the run is aborted."""
         return
 
     def broken(self) -> str | None:
+        """Return one line if the harness's side of the control has failed, or else None."""
         return None
 
     @abstractmethod
@@ -190,14 +213,17 @@ class NodeControl(ABC):
 
 
 class Hosts:
+    """The machines, the network and the control of one cluster."""
+
     def __init__(self, machines: Machines, network: Network, control: NodeControl) -> None:
         self.machines, self.network, self.control = machines, network, control
         self._nodes = machines.plan.cluster.nodes
         self._sides: dict[int, frozenset[int]] = {}
         self._rewiring = asyncio.Lock()
-        self._traffic_before: dict[int, Traffic] = {}
+        self._traffic_before: dict[int, Traffic] = {}  # twin or stranger -> the traffic of its links before its start
 
     async def start(self) -> None:
+        """Start the network and the nodes, and return when the nodes are ready."""
         self.machines.killed.update(range(self._nodes))  # a node counts as dead until it starts
         async with self.machines.starting():
             await self.network.start()
@@ -215,22 +241,25 @@ class Hosts:
         await self.control.restart(instance)
 
     async def install(self, instance: int, subject: Subject) -> None:
-        """Let a dead instance run `subject` from its next start, on the same disk."""
+        """Make a dead instance run `subject` from its next start, on the same disk."""
         self.machines.subjects[instance] = subject
         self.machines.killed.add(instance)
         await self.control.install(instance)
 
     def broken(self) -> str | None:
-        """Return one line if a part of the harness has failed.  Such a run proves nothing.  Ask again after `stop`."""
+        """Return one line if a part of the harness has failed.  Such a run proves nothing.
+
+        Call this again after `stop`, which may reveal a failure.
+        """
         return self.control.broken() or self.network.broken() or self.machines.broken()
 
     async def stop(self, artifacts: Path | None) -> dict[int, str]:
-        """End and remove everything.  Return what `Machines.stop` returns.  May be called again."""
+        """Stop and remove everything.  Return how each node exited that did not exit cleanly.  Safe to call twice."""
         try:
             await self.control.stop()
-            bad = await self.machines.stop()
+            bad_exits = await self.machines.stop()
             await self.network.stop()  # Toxiproxy counts a connection only when it has closed
-            return bad
+            return bad_exits
         finally:
             await self.machines.remove(artifacts)
 
@@ -245,7 +274,7 @@ class Hosts:
             raise HostError(f"node {node} has a twin already")
         twin = self._nodes + node
         await self._rewire(self.network.add, [twin])
-        await self._prepare(twin)
+        await self._create_instance(twin)
         self._sides[node] = frozenset(side)
         await self._rewire(self.network.route, dict(self._sides))
         with closing(await self.machines.copy_disk(node)) as copy:
@@ -259,8 +288,9 @@ class Hosts:
         await self._rewire(self.network.route, dict(self._sides))
 
     async def stop_twin(self, node: int) -> Traffic:
+        """Kill the node's twin, and restore the links of the original.  Return the twin's traffic."""
         try:
-            return await self._dismiss(self._nodes + node)
+            return await self._stop_instance(self._nodes + node)
         finally:
             if self._sides.pop(node, None) is not None:
                 await self._rewire(self.network.route, dict(self._sides))
@@ -268,22 +298,24 @@ class Hosts:
     async def start_stranger(self, node: int) -> int:
         """Start a node of another cluster at the address of a dead node.  Call `stop_stranger` even after an error."""
         stranger = 2 * self._nodes + node
-        await self._prepare(stranger)
+        await self._create_instance(stranger)
         await self.restart(stranger)
         return stranger
 
     async def stop_stranger(self, node: int) -> Traffic:
-        return await self._dismiss(2 * self._nodes + node)
+        """Kill the stranger at the node's address, and return its traffic."""
+        return await self._stop_instance(2 * self._nodes + node)
 
-    async def _prepare(self, instance: int) -> None:
-        """Make a twin or a stranger with an empty disk."""
+    async def _create_instance(self, instance: int) -> None:
+        """Install a twin or a stranger with an empty disk, and begin to count its traffic."""
         before = await self._rewire(self.network.traffic, self.machines.seat(instance))
         if instance in self.machines.subjects:
             await self.machines.kill(instance, wipe=True)
         await self.install(instance, self.machines.subjects[instance % self._nodes])
         self._traffic_before[instance] = before
 
-    async def _dismiss(self, instance: int) -> Traffic:
+    async def _stop_instance(self, instance: int) -> Traffic:
+        """Kill a twin or a stranger, and return its traffic.  Do nothing if it was never installed."""
         before = self._traffic_before.pop(instance, None)
         if before is None:
             return Traffic(0, 0)
@@ -292,6 +324,7 @@ class Hosts:
         return Traffic(after.sent - before.sent, after.answered - before.answered)
 
     async def _rewire(self, method: Callable[[Any], T], argument: object) -> T:
+        """Call a blocking method of the network in a thread.  Only one such call runs at a time."""
         try:
             async with self._rewiring:
                 return await asyncio.to_thread(method, argument)
@@ -299,9 +332,9 @@ class Hosts:
             raise HostError(f"the relay takes no proxies: {error}") from None
 
 
-async def for_all(nodes: Iterable[int], what: Callable[[int], Awaitable[None]]) -> None:
-    """Call `what` for all nodes in parallel.  The first error cancels the other calls."""
-    tasks = [asyncio.ensure_future(what(node)) for node in nodes]
+async def for_all(nodes: Iterable[int], action: Callable[[int], Awaitable[None]]) -> None:
+    """Await `action(node)` for all nodes concurrently.  The first error cancels the other calls, and is raised."""
+    tasks = [asyncio.ensure_future(action(node)) for node in nodes]
     try:
         await asyncio.gather(*tasks)
     finally:
@@ -311,7 +344,7 @@ async def for_all(nodes: Iterable[int], what: Callable[[int], Awaitable[None]]) 
 
 
 async def run_concurrently(steps: Sequence[Callable[[], Awaitable[None]]]) -> None:
-    """Take all steps in parallel.  The first error cancels the others."""
+    """Await all steps concurrently.  The first error cancels the other steps, and is raised."""
     await for_all(range(len(steps)), lambda step: steps[step]())
 
 
@@ -321,7 +354,10 @@ def proxy_name(source: int, target: int) -> str:
 
 
 def keep_file(source: Path, target: Path) -> None:
-    """Copy a file of a run to `target`.  Skip sockets and links.  If this fails, write a file that says why."""
+    """Copy a node's file into the run's artifacts.  Skip sockets and symlinks.
+
+    If the copy fails, write the reason into TARGET.not-kept.
+    """
     try:
         if source.is_file() and not source.is_symlink():
             target.parent.mkdir(parents=True, exist_ok=True)
@@ -333,7 +369,7 @@ def keep_file(source: Path, target: Path) -> None:
 
 
 def node_directory(artifacts: Path, node: int) -> Path:
-    """Return the directory for a node's files.  Make it, if possible."""
+    """Return the directory for a node's artifacts, and try to create it."""
     directory = artifacts / f"node{node}"
     with suppress(OSError):
         directory.mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,8 @@
-"""The handler of the fault `lag`.  It only watches the node's files and traffic; the nemesis keeps the node away."""
+"""The handler for the fault `lag`, in which one node falls so far behind that it needs a snapshot to catch up.
+
+`harness.run.faults.lag` causes the lag: it keeps the node away from its peers.  This handler only collects signs that
+the node got a snapshot: changes in its files, and the number of bytes that it received.
+"""
 
 from __future__ import annotations
 
@@ -11,18 +15,20 @@ from harness.backends.snapshot_signs import RECEIVED, SNAPSHOT, FileWatch
 
 
 class OnLags(Handler):
+    """Compares the node's files and received bytes at the start and at the end of the fault."""
+
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
-        self._watches: dict[str, tuple[FileWatch, int | None]] = {}  # fault -> the files, and the bytes so far
+        self._baselines: dict[str, tuple[FileWatch, int | None]] = {}  # fault -> files and bytes at its start
 
     async def inject(self, name: str, fault: Lag) -> Proof:
         (node,) = fault.nodes
         files = await asyncio.to_thread(FileWatch, node, self.machines.data_directories())
-        self._watches[name] = files, await asyncio.to_thread(self.network.received, node)
+        self._baselines[name] = files, await asyncio.to_thread(self.network.received, node)
         return {}
 
     async def lift(self, name: str, fault: Lag) -> Proof:
-        files, before = self._watches.pop(name)
+        files, before = self._baselines.pop(name)
         proof: Proof = {SNAPSHOT: await asyncio.to_thread(files.sign)}
         received = await asyncio.to_thread(self.network.received, *fault.nodes)
         if before is not None and received is not None:
@@ -30,4 +36,4 @@ class OnLags(Handler):
         return proof
 
     async def clean_up(self, name: str, fault: Lag) -> None:
-        self._watches.pop(name, None)
+        self._baselines.pop(name, None)

@@ -1,4 +1,8 @@
-"""Waits until a node or a relay that was just started answers."""
+"""Waits until a node or a relay (the proxy between the nodes) answers after its start.
+
+The local and Docker backends call `wait_for_node` and `wait_for_relay`.  Only the backend knows how to tell that its
+process has died, and where its log is.  So it passes a `StartCheck`, which raises the error if the wait must end.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +15,14 @@ import aiohttp
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
 
 READY_TIMEOUT_S = 20.0
+"""The time that a node or a relay may take to start."""
 POLL_INTERVAL_S = 0.08
-"""Each question costs milliseconds of CPU time, which the nodes need for their start."""
+"""The pause between polls.  Each poll costs milliseconds of CPU time, which the nodes need for their start."""
 StartCheck = Callable[[bool], None]
-"""Raises HostError if the process has ended, or if the argument says that its time is over.  It may block."""
+"""Called after each failed poll, with whether READY_TIMEOUT_S has passed.
+
+It must raise HostError if that time has passed, or if the process has exited.  It runs in a thread, and may block.
+"""
 
 
 async def is_ready(session: aiohttp.ClientSession, address: str, token: str) -> bool:
@@ -29,24 +37,28 @@ async def is_ready(session: aiohttp.ClientSession, address: str, token: str) -> 
 
 
 async def wait_for_node(address: str, token: str, check: StartCheck) -> None:
+    """Wait until the node's control API at `address` answers."""
     async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=2.0)) as session:
         await _poll_until(lambda: is_ready(session, address, token), check)
 
 
 async def wait_for_relay(relay: ToxiproxyServer, check: StartCheck) -> ToxiproxyServer:
-    async def is_ready() -> bool:
+    """Wait until the relay's API answers, and return the relay."""
+
+    async def relay_is_ready() -> bool:
         try:
             await asyncio.to_thread(relay.version)
         except ToxiproxyError:
             return False
         return True
 
-    await _poll_until(is_ready, check)
+    await _poll_until(relay_is_ready, check)
     return relay
 
 
-async def _poll_until(is_ready: Callable[[], Awaitable[bool]], check: StartCheck) -> None:
-    until = time.monotonic() + READY_TIMEOUT_S
-    while not await is_ready():
-        await asyncio.to_thread(check, time.monotonic() > until)
+async def _poll_until(probe: Callable[[], Awaitable[bool]], check: StartCheck) -> None:
+    deadline = time.monotonic() + READY_TIMEOUT_S
+    while not await probe():
+        has_timed_out = time.monotonic() > deadline
+        await asyncio.to_thread(check, has_timed_out)
         await asyncio.sleep(POLL_INTERVAL_S)

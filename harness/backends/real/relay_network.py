@@ -1,7 +1,17 @@
-"""The network of nodes under the node contract: each directed link goes through a proxy of the relay.
+"""`RelayNetwork` connects nodes through a relay, so that faults can be injected into each directed link.
 
-A twin has proxies of its own to all peers.  The proxies from the nodes on its side lead to the twin.  All other links
-of the twin, and the links from the original to that side, are cut.
+The *relay* is a server with one proxy for each directed link: Toxiproxy for TCP, or our own relay for UDP.  A node that
+follows the node contract dials the addresses in its configuration, so it is given those of its proxies.  The local and
+Docker backends subclass this network.  `relay_toxics` puts the faults on the proxies.
+
+The network also routes *twins*.  A twin is a second process (*instance*) with a node's identity.  Of N nodes, the twin
+of node n is instance N + n, and has its own proxies to all peers.  The twin's *side* is the set of peers that talk with
+it instead of the original.  For example, if node 0 has a twin whose side is {1}:
+
+    node 1    dials node 0 and reaches the twin
+    node 2    dials node 0 and reaches the original
+    the twin  reaches node 1; its link to node 2 is blocked
+    node 0    reaches node 2; its link to node 1 is blocked
 """
 
 from __future__ import annotations
@@ -25,32 +35,42 @@ from harness.support.errors import HostError
 
 FORWARDED_METRIC = "toxiproxy_proxy_sent_bytes_total"
 TWINS = "(twins)"
+"""The fault id under which the links of twins and their originals are blocked."""
 
 
 def reached_instance(source: int, target: int, sides: Sides, nodes: int) -> int | None:
-    """Return the instance that `source` reaches when it dials node `target`, or None.  Twin n is `nodes` + n."""
-    if source >= nodes:
+    """Return the instance that `source` reaches when it dials node `target`, or None if the link is blocked.
+
+    `sides` has the side of each node that has a twin, and `nodes` is the size of the cluster.
+    """
+    twin_of_target = nodes + target
+    if source >= nodes:  # a twin reaches the other twins, and its own side
         if target in sides:
-            return nodes + target
+            return twin_of_target
         return target if target in sides.get(source - nodes, ()) else None
-    if source in sides:
-        return None if target in sides[source] and target not in sides else target
-    return nodes + target if source in sides.get(target, ()) else target
+    if source in sides:  # an original reaches the other originals, and the peers outside its twin's side
+        is_blocked = target in sides[source] and target not in sides
+        return None if is_blocked else target
+    return twin_of_target if source in sides.get(target, ()) else target
 
 
 class RelayNetwork(Network):
-    """A subclass gives the addresses, and starts the relay's server.  Methods raise ToxiproxyError."""
+    """A network whose links are proxies.  A subclass chooses the addresses, and starts the relay's server.
+
+    The methods may raise ToxiproxyError.  `hosts.Network` documents those that it declares.
+    """
 
     def __init__(self, machines: Machines) -> None:
         super().__init__(machines)
         self._server: ToxiproxyServer | None = None
-        self._upstreams: dict[Edge, int] = {}
-        self._cut: set[Edge] = set()
+        self._upstreams: dict[Edge, int] = {}  # link -> the instance to which its proxy forwards
+        self._blocked: set[Edge] = set()  # the links that `route` has blocked
         self.addresses: dict[int, dict[int, str]] = {}
-        """The address at which each instance dials each peer.  Empty with direct wiring."""
+        """The address at which each instance dials each peer.  It is empty if the plan connects the nodes directly."""
 
     @abstractmethod
-    def control_address(self, instance: int) -> str: ...
+    def control_address(self, instance: int) -> str:
+        """Return the address at which the harness reaches the instance's control API."""
 
     @abstractmethod
     def listen(self, instance: int) -> str:
@@ -71,6 +91,7 @@ class RelayNetwork(Network):
         return LinkFaults(self.server, self._cluster.transport)
 
     async def _make_proxies(self, server: ToxiproxyServer) -> None:
+        """Create the proxies between all nodes.  A subclass calls this when its server has started."""
         self._server, self.addresses = server, {}
         try:
             await asyncio.to_thread(self.add, range(self._cluster.nodes))
@@ -92,7 +113,7 @@ class RelayNetwork(Network):
         return {}
 
     def _set_silent(self, node: int, *, silent: bool) -> None:
-        if self._cluster.transport == "tcp":  # the UDP relay tells no peer of a death
+        if self._cluster.transport == "tcp":  # over UDP, peers do not see that a node has died anyway
             change = self._links.hold_closes if silent else self._links.release_closes
             change(streams_from(node, self._cluster.nodes))
 
@@ -108,25 +129,26 @@ class RelayNetwork(Network):
         for (source, target), proxy in zip(links, server.populate(wanted), strict=True):
             self.addresses[source][target] = proxy["listen"]
             self._upstreams[source, target] = target
+            # A twin's links get the normal latency and loss of its node's links.
             if source >= nodes and is_shaped(self._cluster, source - nodes, target):
                 toxics = toxics_of(NETWORK, ordinary_link(self._cluster, source - nodes, target))
                 server.add_toxics([(proxy["name"], toxic) for toxic in toxics])
 
     def route(self, sides: Sides) -> None:
         targets = {link: reached_instance(*link, sides, self._cluster.nodes) for link in self._upstreams}
-        cut = {link for link, instance in targets.items() if instance is None}
-        if closed := tuple(sorted(cut - self._cut)):
+        blocked = {link for link, instance in targets.items() if instance is None}
+        if closed := tuple(sorted(blocked - self._blocked)):
             self.apply(TWINS, Cut(links=closed))
         for link, instance in targets.items():
             if instance is not None and instance != self._upstreams[link]:
                 self.server.set_upstream(proxy_name(*link), self.listen(instance))
                 self._upstreams[link] = instance
-        if opened := tuple(sorted(self._cut - cut)):
+        if opened := tuple(sorted(self._blocked - blocked)):
             self.lift(TWINS, Cut(links=opened))
-        self._cut = cut
+        self._blocked = blocked
 
     def traffic(self, instance: int) -> Traffic:
-        """Count on the proxies that `instance` dials.  Toxiproxy counts a connection only when it closes."""
+        """Return the bytes on the proxies that `instance` dials.  Toxiproxy counts a connection only when it closes."""
         metrics = self.server.metrics()
         proxies = {proxy_name(instance, peer) for peer in self.addresses[instance]}
         counts = {"upstream": 0, "downstream": 0}

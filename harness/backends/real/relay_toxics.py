@@ -1,7 +1,12 @@
-"""Puts link faults on the relay: on Toxiproxy for TCP, and on our own relay for UDP.
+"""Turns link faults into toxics, and adds them to the relay or removes them.
 
-Frames from a to b use the connection that a dials, through the proxy "a-b".  Frames from b to a use another connection
-and another proxy, so one direction can be cut alone.  `faults.toxics` turns a fault into toxics.
+The *relay* is a server with one proxy for each directed link: Toxiproxy for TCP, and our own relay with the same API
+for UDP.  A *toxic* is Toxiproxy's word for a rule that disturbs a proxy's traffic, such as a delay.  `faults.toxics`
+says which toxics a fault needs, and `relay_network.RelayNetwork` calls this module to put them in place.
+
+Messages from node a to node b use the connection that a dials, through the proxy "a-b".  Messages from b to a use
+another connection and another proxy, so a partition can block one direction alone.  On each proxy, the stream
+"upstream" carries the bytes of the node that has dialled, and "downstream" carries the replies.
 """
 
 from __future__ import annotations
@@ -21,24 +26,27 @@ from harness.plan.network import ordinary_link
 from harness.plan.plan import PlannedCluster
 
 NETWORK = "network"
-SILENT, SILENT_MS = "silent", 86_400_000
+"""The fault id under which a link gets its normal latency and loss."""
+SILENT = "silent"
+"""The prefix of the toxics that hide the end of a connection."""
+SILENT_MS = 86_400_000
+"""How long these toxics delay the end: one day, which is longer than any run."""
 RECEIVED_METRIC = "toxiproxy_proxy_received_bytes_total"
 ORDINARY_MS = 2.0
-"""A link without loss needs no toxics for its ordinary state if latency and jitter add up to at most this."""
+"""A lossless link whose normal latency and jitter add up to at most this needs no toxics without a fault."""
 
 CAPABILITIES = {
     "quic": ("cut", "latency", "jitter", "loss", "duplicate", "reorder", "corrupt", "rate", "replay", "alter"),
     # Toxiproxy can limit the rate, but no node could observe this limit.
     "tcp": ("cut", "latency", "jitter"),
 }
+"""The effects that link faults can have, for each transport."""
 
 
 def bytes_sent_by_node(relay: ToxiproxyServer) -> dict[int, int]:
-    """Return how many bytes each node has sent on its links, with acknowledgements.
+    """Return how many bytes each node has sent, including acknowledgements.  Return {} if the relay does not answer.
 
-    The result is empty if the relay does not answer.
-
-    Toxiproxy counts a connection when it closes, so the numbers are complete only after the nodes have ended.
+    Toxiproxy counts a connection when it closes, so the numbers are complete only after the nodes have stopped.
     """
     sent: Counter[int] = Counter()
     with suppress(ToxiproxyError):
@@ -51,9 +59,9 @@ def bytes_sent_by_node(relay: ToxiproxyServer) -> dict[int, int]:
 
 
 class LinkFaults:
-    """Adds and removes toxics, by which the relay cuts or disturbs a link.
+    """Adds and removes the toxics of link faults, one change at a time.
 
-    Every method blocks, so call it in a thread.  One change waits for the other.  Raises ToxiproxyError.
+    Every method blocks, so call it in a thread.  Every method may raise ToxiproxyError.
     """
 
     def __init__(self, relay: ToxiproxyServer, transport: str) -> None:
@@ -73,7 +81,7 @@ class LinkFaults:
         """Give every link the latency, jitter and loss that it has while no fault is in force."""
         pairs = [(a, b) for a in range(cluster.nodes) for b in range(cluster.nodes) if a != b]
         shaped = [pair for pair in pairs if is_shaped(cluster, *pair)]
-        self._add([one for pair in shaped for one in toxics_by_proxy(NETWORK, ordinary_link(cluster, *pair))])
+        self._add([toxic for pair in shaped for toxic in toxics_by_proxy(NETWORK, ordinary_link(cluster, *pair))])
 
     def apply(self, name: str, fault: Cut | Link) -> int:
         """Put a fault on its links.  Return the number of toxics, after the relay has confirmed them."""
@@ -82,12 +90,12 @@ class LinkFaults:
         return len(toxics)
 
     def hold_closes(self, links: Iterable[tuple[str, str]]) -> None:
-        """For each (proxy, stream), keep the end of a TCP connection from the receiver, until `release_closes`."""
+        """Hide the end of TCP connections from the receiver of each (proxy, stream), until `release_closes`."""
         hold = partial(Toxic, type="slow_close", attributes={"delay": SILENT_MS})
-        self._add([(proxy, hold(name=f"{SILENT}-{way}", stream=way)) for proxy, way in links])
+        self._add([(proxy, hold(name=f"{SILENT}-{stream}", stream=stream)) for proxy, stream in links])
 
     def release_closes(self, links: Iterable[tuple[str, str]]) -> None:
-        self._remove([(proxy, f"{SILENT}-{way}") for proxy, way in links])
+        self._remove([(proxy, f"{SILENT}-{stream}") for proxy, stream in links])
 
     def lift(self, name: str, fault: Cut | Link) -> None:
         """Remove a fault from its links, and wait until the relay has confirmed this."""
@@ -95,10 +103,11 @@ class LinkFaults:
 
 
 def streams_from(node: int, nodes: int) -> list[tuple[str, str]]:
-    """Return (proxy, stream) for each way on which the node's bytes reach a peer."""
+    """Return each (proxy, stream) that carries bytes from `node` to a peer, in a cluster of `nodes` nodes."""
     peers = [peer for peer in range(nodes) if peer != node]
-    dialled = [(proxy_name(peer, node), "downstream") for peer in peers]
-    return [*((proxy_name(node, peer), "upstream") for peer in peers), *dialled]
+    requests = [(proxy_name(node, peer), "upstream") for peer in peers]
+    replies = [(proxy_name(peer, node), "downstream") for peer in peers]
+    return [*requests, *replies]
 
 
 def toxics_by_proxy(name: str, fault: Cut | Link) -> list[tuple[str, Toxic]]:
@@ -107,6 +116,6 @@ def toxics_by_proxy(name: str, fault: Cut | Link) -> list[tuple[str, Toxic]]:
 
 
 def is_shaped(cluster: PlannedCluster, source: int, target: int) -> bool:
-    """Return whether a link needs toxics even without faults, because this machine's own network is too good."""
+    """Return whether a link needs toxics even without faults, because the plan's network is worse than loopback."""
     link = ordinary_link(cluster, source, target)
     return bool(link.loss) or link.latency_ms + link.jitter_ms > ORDINARY_MS

@@ -1,4 +1,9 @@
-"""The handler of the fault `small-frames`.  The links of `node_process` enforce the limit, and count."""
+"""The handler for the fault `small-frames`, under which links drop each frame (message) above a size.
+
+The limit is part of each node's configuration, so it holds for the whole run.  The harness's wrapper around the node
+(`node_process`) enforces it, and counts the frames that it has measured and dropped.  So this handler changes nothing.
+It only collects these counts from GET /status, as evidence that the fault had an effect.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +21,11 @@ POLL_INTERVAL_S = 0.5
 
 
 class OnSmallFrames(Handler):
-    """Collects the counts at intervals, because they end with a node's process."""
+    """Polls the frame counts while the fault lasts, because a killed node would take its counts with it."""
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
-        self._counts: dict[str, dict[str, int]] = {}  # by `Machines.life`
+        self._counts: dict[str, dict[str, int]] = {}  # the latest counts of each process, by `Machines.life`
 
     async def inject(self, name: str, fault: SmallFrames) -> Proof:
         limit = link_limit(self.run.plan.faults)
@@ -44,7 +49,8 @@ class OnSmallFrames(Handler):
     async def lift(self, name: str, fault: SmallFrames) -> Proof:
         await self.clean_up(name, fault)
         await self._poll()
-        measured, dropped = (sum(counts[key] for counts in self._counts.values()) for key in ("measured", "dropped"))
+        measured = sum(counts["measured"] for counts in self._counts.values())
+        dropped = sum(counts["dropped"] for counts in self._counts.values())
         return {"bites": measured, "dropped": dropped}
 
     async def clean_up(self, name: str, fault: SmallFrames) -> None:

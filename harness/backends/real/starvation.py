@@ -1,11 +1,12 @@
-"""Detects times at which this machine, which all nodes share, had no idle processor.
+"""Detects CPU starvation: periods in which the machine that all nodes share had no idle CPU.
 
-A node that gets no processor is late with everything.  So the history has these times, and `own_load` says whether the
-run itself caused them.  This works only on Linux.  On other systems, no such time is recorded.
+A node that gets no CPU is late with everything, which is not its fault.  So `RealBackend` polls `Starvation`, and
+records these periods in the history.  `own_load` adds whether the run itself caused them.  This works only on Linux; on
+other systems, no period is recorded.
 
-The checkers use these times by the following rules (`checkers.evidence.load`).  Something is late if more time could
-have mended it: a missed deadline, a time-out, a write that only some core nodes have, or work and traffic up to twice
-their budgets.  A run is unknown in these cases:
+The checkers use the periods as follows (`checkers.evidence.load`).  Something is *late* if more time could have fixed
+it: a missed deadline, a timeout, a write that only some core nodes have, or work and traffic up to twice their budgets.
+The verdict is unknown in these cases:
 
 - Something was late, and outside load filled the machine for half of that time.
 - A fault did not prove its effect, and outside load filled the machine for a tenth of its time.
@@ -22,36 +23,39 @@ import psutil
 
 CPU_POLL_INTERVAL_S = 0.1
 IDLE_MIN = 0.1
-"""If less than this share of the processors' time was idle, the machine had no idle processor."""
+"""The machine is starved if less than this share of its CPU time was idle."""
 
 REPORT_INTERVAL_NS = 500_000_000
-"""A longer time is reported in pieces.  So a time that lasts until the end of the run is reported, too."""
+"""A longer period is reported in pieces of this length.  Otherwise one that outlasts the run would be missed."""
 
+# The indexes of two columns in /proc/stat, and the number of columns that are used.
 _IDLE, _IOWAIT, _COLUMNS = 3, 4, 8
 _TICKS_PER_S = 100
 
 
 class CpuTimes(NamedTuple):
-    """Time of all processors together since the machine was started, in the kernel's ticks."""
+    """The idle time and the total time of some CPUs since boot, in the kernel's clock ticks (1/100 s)."""
 
     idle: int
     total: int
 
 
 def read_cpu_times(stat: Path | None = None, *, processors: Collection[int] = ()) -> CpuTimes | None:
-    """Return the time of `processors`, or else of all; None if it is not known.  `stat` is a saved /proc/stat.
+    """Return the summed times of the CPUs in `processors`, or of all CPUs.  Return None if they are unknown.
 
-    Time of processes with a lower priority (`nice`) is not idle.  Linux may share processors among sessions and
-    containers first, and each node has its own.  The columns for guests are left out, because the first columns include
-    their time.
+    `stat` is a file in the format of /proc/stat to read in place of this machine's counters.
+
+    Time of low-priority (`nice`) processes does not count as idle.  Linux may divide the CPUs among sessions and
+    containers first, and each node has its own, so such processes do compete with the nodes.  The columns for guests
+    are left out, because the first columns already include their time.
     """
     if stat is None:
-        each = [
+        per_cpu = [
             times
             for number, times in enumerate(psutil.cpu_times(percpu=True))
             if not processors or number in processors
         ]
-        ticks = [round(sum(column) * _TICKS_PER_S) for column in zip(*each, strict=True)][:_COLUMNS]
+        ticks = [round(sum(column) * _TICKS_PER_S) for column in zip(*per_cpu, strict=True)][:_COLUMNS]
         return CpuTimes(ticks[_IDLE] + ticks[_IOWAIT], sum(ticks)) if psutil.LINUX and ticks else None
     names = tuple(f"cpu{number} " for number in processors) or "cpu "
     try:
@@ -63,32 +67,36 @@ def read_cpu_times(stat: Path | None = None, *, processors: Collection[int] = ()
 
 
 class StarvedPeriod(NamedTuple):
-    """A time without an idle processor: its end, as given to `look` (ns), and its length (ns)."""
+    """A period without an idle CPU.  `end` is in nanoseconds, on the clock that is passed to `Starvation.poll`."""
 
     end: int
     duration_ns: int
 
 
 class Starvation:
-    """Finds the times without an idle processor.  Call `look` every EVERY_S.  `read` returns the processors' time."""
+    """Finds the periods without an idle CPU.  Call `poll` every CPU_POLL_INTERVAL_S.  `read` returns the CPU times."""
 
     def __init__(self, now: int, read: Callable[[], CpuTimes | None] = read_cpu_times) -> None:
         self._read = read
-        self._before = read()
-        self._looked = now
-        self._lasting = 0
+        self._previous_times = read()
+        self._polled_at = now
+        self._starved_ns = 0
 
     def poll(self, now: int) -> StarvedPeriod | None:
-        """Return a time without an idle processor that has just ended or has reached TELL_NS, else None."""
-        ticks, before, looked = self._read(), self._before, self._looked
-        self._before, self._looked = ticks, now
-        starved = _is_starved(before, ticks)
-        self._lasting += now - looked if starved else 0
-        if not self._lasting or (starved and self._lasting < REPORT_INTERVAL_NS):
+        """Return a starved period that has just ended or has reached REPORT_INTERVAL_NS, or else None."""
+        times = self._read()
+        is_starved = _is_starved(self._previous_times, times)
+        previous_poll = self._polled_at
+        self._previous_times, self._polled_at = times, now
+        if is_starved:
+            self._starved_ns += now - previous_poll
+            if self._starved_ns < REPORT_INTERVAL_NS:
+                return None
+        if not self._starved_ns:
             return None
-        span = StarvedPeriod(now if starved else looked, self._lasting)
-        self._lasting = 0
-        return span
+        period = StarvedPeriod(now if is_starved else previous_poll, self._starved_ns)
+        self._starved_ns = 0
+        return period
 
 
 def _is_starved(before: CpuTimes | None, after: CpuTimes | None) -> bool:

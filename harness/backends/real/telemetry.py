@@ -1,4 +1,11 @@
-"""Turns the metrics and traces that nodes export over OTLP/HTTP into `telemetry` events."""
+"""Receives the OpenTelemetry metrics and traces that nodes export over OTLP/HTTP.
+
+If a campaign observes telemetry, `RealBackend` starts a `TelemetryReceiver`, and puts its URL into each node's
+configuration.  Each export is summarised as plain data, and goes into the history as a `telemetry` event.  Checkers can
+then see what the nodes export.
+
+A *resource* is OTLP's word for the source of telemetry, which here is a node.  One export may have several.
+"""
 
 from __future__ import annotations
 
@@ -16,29 +23,29 @@ from typing import Any
 from aiohttp import web
 
 BODY_BYTES_MAX = 4 * 1024 * 1024
-"""The limit of an export, both as it is sent and after decompression."""
+"""The maximum size of an export, both as it is sent and after decompression."""
 EXPORTS_MAX = 100_000
-"""The most exports of all nodes together.  Later ones are refused."""
+"""The maximum number of exports of all nodes together.  Later ones are refused."""
 VALUE_DEPTH_MAX = 8
-"""Lists and maps in an attribute are cut below this depth, because a history limits the depth of its events."""
+"""Lists and maps in an attribute are truncated at this depth, because a history limits the depth of its events."""
 LOCALHOST = "127.0.0.1"
 
 OnExport = Callable[[str, int, int, dict[str, Any]], None]
-"""Called for each export with (agent id in its URL, monotonic ns, Unix ns, data of the event)."""
+"""Called for each exported resource with (the node's id from the URL, monotonic ns, Unix ns, the event's data)."""
 
 
 class TelemetryReceiver:
-    """Receives the telemetry of nodes on loopback.  Each node exports to the URL of `start`, "/" and its agent id.
+    """An HTTP server on loopback for the nodes' telemetry.  A node exports to URL/AGENT_ID, with the URL from `start`.
 
     The path of that URL is a secret, so other users of the machine cannot add telemetry to a run.
     """
 
-    def __init__(self, heard: OnExport) -> None:
-        self._heard = heard
+    def __init__(self, on_export: OnExport) -> None:
+        self._on_export = on_export
         self._exports = 0
         self._path = f"/{secrets.token_hex(16)}"
         application = web.Application(client_max_size=BODY_BYTES_MAX)
-        application.add_routes([web.post(self._path + "/{agent}/v1/{signal:metrics|traces}", self._take)])
+        application.add_routes([web.post(self._path + "/{agent}/v1/{signal:metrics|traces}", self._handle_export)])
         self._runner = web.AppRunner(application, access_log=None, auto_decompress=False, shutdown_timeout=1.0)
 
     async def start(self) -> str:
@@ -50,24 +57,25 @@ class TelemetryReceiver:
     async def stop(self) -> None:
         await self._runner.cleanup()
 
-    async def _take(self, request: web.Request) -> web.Response:
+    async def _handle_export(self, request: web.Request) -> web.Response:
         from google.protobuf.message import DecodeError
 
         self._exports += 1
         if self._exports > EXPORTS_MAX:
             return web.Response(status=400, text="too many exports")
-        read = metrics_in if request.match_info["signal"] == "metrics" else spans_in
+        parse = metrics_in if request.match_info["signal"] == "metrics" else spans_in
         try:
-            told = read(await _body(request))
+            resources = parse(await _read_body(request))
         except DecodeError as error:
             return web.Response(status=400, text=str(error))
         now, wall = time.monotonic_ns(), time.time_ns()
-        for at, data in told:
-            self._heard(request.match_info["agent"], now - wall + (at or wall), at or wall, data)
+        for at, data in resources:
+            event_wall = at or wall  # without a time of its own, the event gets its time of arrival
+            self._on_export(request.match_info["agent"], now - wall + event_wall, event_wall, data)
         return web.Response(content_type="application/x-protobuf")
 
 
-async def _body(request: web.Request) -> bytes:
+async def _read_body(request: web.Request) -> bytes:
     """Return the decompressed body.  Raises the HTTP error for a body that is too large or cannot be decompressed."""
     coding = request.headers.get("Content-Encoding", "").strip().lower()
     if coding not in ("", "identity", "gzip"):
@@ -84,59 +92,65 @@ async def _body(request: web.Request) -> bytes:
 
 
 def metrics_in(body: bytes) -> list[tuple[int, dict[str, Any]]]:
-    """Return (Unix ns of the newest value, data) for each resource in an ExportMetricsServiceRequest.
+    """Parse an ExportMetricsServiceRequest.  Return (Unix ns of the newest value, event data) for each resource.
 
     Raises DecodeError.
     """
     from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 
-    found = []
+    resources = []
     for resource in ExportMetricsServiceRequest.FromString(body).resource_metrics:
         metrics: dict[str, list[dict[str, Any]]] = {}
         at = since = 0
-        for metric in (one for scope in resource.scope_metrics for one in scope.metrics):
+        for metric in (metric for scope in resource.scope_metrics for metric in scope.metrics):
             kind = metric.WhichOneof("data")
             points = getattr(metric, kind).data_points if kind else []
             metrics[metric.name] = [
-                {"attributes": attributes_of(one.attributes), "value": _value(one)} for one in points
+                {"attributes": attributes_of(point.attributes), "value": _point_value(point)} for point in points
             ]
             for point in points:
                 at, since = max(at, point.time_unix_nano), max(since, point.start_time_unix_nano)
-        found.append(
+        resources.append(
             (at, {"resource": attributes_of(resource.resource.attributes), "for_ns": at - since, "metrics": metrics})
         )
-    return found
+    return resources
 
 
 def spans_in(body: bytes) -> list[tuple[int, dict[str, Any]]]:
-    """Return (0, data) for each resource in an ExportTraceServiceRequest.  Raises DecodeError.
+    """Parse an ExportTraceServiceRequest.  Return (0, event data) for each resource.  Raises DecodeError.
 
-    The 0 means that the time of arrival counts.  Spans with the same names are only counted.
+    The 0 says that the event has no time of its own.  Spans that have the same name, attribute keys and event names
+    become one entry with a count.
     """
     from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-    found = []
+    resources = []
     for resource in ExportTraceServiceRequest.FromString(body).resource_spans:
-        alike = Counter(
-            (span.name, _names(one.key for one in span.attributes), _names(one.name for one in span.events))
+        counts = Counter(
+            (
+                span.name,
+                _sorted_names(pair.key for pair in span.attributes),
+                _sorted_names(event.name for event in span.events),
+            )
             for scope in resource.scope_spans
             for span in scope.spans
         )
         spans = [
             {"name": name, "attributes": attributes, "events": events, "count": count}
-            for (name, attributes, events), count in alike.items()
+            for (name, attributes, events), count in counts.items()
         ]
-        found.append((0, {"resource": attributes_of(resource.resource.attributes), "spans": spans}))
-    return found
+        resources.append((0, {"resource": attributes_of(resource.resource.attributes), "spans": spans}))
+    return resources
 
 
-def _value(point: Any) -> Any:
-    """Return a point's value.  For a histogram, this is the number of its values."""
+def _point_value(point: Any) -> Any:
+    """Return the value of a metric's data point.  For a histogram, return the number of its samples."""
     return getattr(point, point.WhichOneof("value") or "as_int") if hasattr(point, "as_int") else point.count
 
 
 def attributes_of(attributes: Iterable[Any], depth: int = 0) -> dict[str, Any]:
-    return {one.key: _any_value(one.value, depth) for one in attributes}
+    """Convert a list of OTLP key-value pairs into a dict."""
+    return {pair.key: _any_value(pair.value, depth) for pair in attributes}
 
 
 def _any_value(value: Any, depth: int) -> Any:
@@ -157,5 +171,5 @@ def _any_value(value: Any, depth: int) -> Any:
     return getattr(value, kind)
 
 
-def _names(names: Iterable[str]) -> tuple[str, ...]:
+def _sorted_names(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted(set(names)))

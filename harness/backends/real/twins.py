@@ -1,8 +1,15 @@
-"""The handler of the fault `twins`.  Bytes of each twin must reach its side.
+"""The handler for the fault `twins`, in which a node runs twice with the same identity.
 
-A real link leads to one instance.  So a node that is on both sides of a scene talks only with the twins.
+The second process (the *twin*) starts from a copy of the node's disk.  Some peers talk with the twin: they are its
+*side*.  The other peers talk with the original.  Neither process is modified, but together they act like one Byzantine
+node that tells different peers different things.
 
-The scenes begin when the twins run.  A scene is left out if its time has passed during the change to an earlier one.
+The fault may have *scenes*, each of which changes the sides and the partition at a planned time.  The times count from
+the moment when the twins run.  If a change is so slow that the time of the next scene is already over, that scene is
+skipped.  A real link leads to only one process, so a peer that is on both sides of a scene talks only with the twins.
+
+`RealFaults` calls `inject` when the fault starts, and `lift` when it ends.  The evidence of an effect is that each twin
+has sent bytes to its side.
 """
 
 from __future__ import annotations
@@ -22,25 +29,28 @@ from harness.backends.real.hosts import Traffic
 from harness.plan.limits import SECOND
 
 TWIN_EVENTS = ("committed", "certified")
-"""These events of a twin are recorded as its node's, because the reads of other nodes name its commits."""
+"""The events of a twin that are recorded as its node's.  Checkers need them, because peers show the twin's commits."""
 
 
 class OnTwins(Handler):
+    """Starts the twins, plays the scenes, and removes the twins again."""
+
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
-        self._cut: Cut | None = None
-        self._changing = asyncio.Lock()  # a change of scene runs in threads, which no cancellation ends
+        self._partition: Cut | None = None
+        self._changing = asyncio.Lock()  # a scene change runs in threads, so `lift` must wait for it, not cancel it
 
     async def inject(self, name: str, fault: Twins) -> Proof:
         async def start(node: int) -> None:
             self.states.twins.add(await self.hosts.start_twin(node, fault.side))
 
-        # The sides hide other faults' effects on the originals' links, too.  Scenes may do so on any link.
+        # Tell the proofs of other faults on which links they cannot see their effects: between the two sides, or, with
+        # scenes, on any link between the nodes of this fault.
         hidden = groups((fault.side, (*fault.others, *fault.nodes)))
         if fault.scenes:
             hidden = tuple(permutations(fault.touches(), 2))
         self.context.interference.in_force[name] = Cut(links=hidden)
-        await self._set_cut(name, fault.cut())
+        await self._set_partition(name, fault.cut())
         await self.states.for_each(fault.nodes, start)
         self._tasks[name] = asyncio.create_task(self._play_scenes(name, fault))
         return {"twins": len(fault.nodes)}
@@ -52,23 +62,26 @@ class OnTwins(Handler):
                 continue
             await asyncio.sleep((begin_ns + scene.at_ns - time.monotonic_ns()) / SECOND)
             async with self._changing:
-                await self._enter(name, fault, scene)
+                await self._enter_scene(name, fault, scene)
 
-    async def _enter(self, name: str, fault: Twins, scene: Scene) -> None:
+    async def _enter_scene(self, name: str, fault: Twins, scene: Scene) -> None:
+        """Set up the scene's partition, and route its side to the twins."""
         correct = fault.correct()
+        # A peer on neither side talks with neither the twins nor their originals.
         on_no_side = [node for node in correct if node not in (*scene.side, *scene.others)]
         links = {*scene.cut_among(correct), *groups((on_no_side, fault.nodes))}
-        await self._set_cut(name, Cut(links=tuple(sorted(links))) if links else None)
+        await self._set_partition(name, Cut(links=tuple(sorted(links))) if links else None)
         await self.hosts.move_twins(scene.side)
 
-    async def _set_cut(self, name: str, cut: Cut | None) -> None:
-        if cut == self._cut:
+    async def _set_partition(self, name: str, partition: Cut | None) -> None:
+        """Replace the partition that this fault has in force.  None removes it."""
+        if partition == self._partition:
             return
-        if self._cut is not None:
-            await asyncio.to_thread(self.network.lift, name, self._cut)
-        self._cut = cut
-        if cut is not None:
-            await asyncio.to_thread(self.network.apply, name, cut)
+        if self._partition is not None:
+            await asyncio.to_thread(self.network.lift, name, self._partition)
+        self._partition = partition
+        if partition is not None:
+            await asyncio.to_thread(self.network.apply, name, partition)
 
     async def lift(self, name: str, fault: Twins) -> Proof:
         try:
@@ -79,6 +92,7 @@ class OnTwins(Handler):
         return {**node_proof(fault.nodes, sum(map(bool, sent))), "bytes": sum(sent)}
 
     async def _remove_twins(self, name: str, fault: Twins) -> list[Traffic]:
+        """Stop the twins, restart their originals, and heal the partition.  Return the traffic of each twin."""
         traffic: list[Traffic] = []
 
         async def stop(node: int) -> None:
@@ -88,7 +102,7 @@ class OnTwins(Handler):
         # The originals restart, because the twins' side may refuse a session that is older than the twin's.
         await self.states.undo_each(fault.nodes, partial(self.states.kill, name, wipe=False))
         # The partition ends first.  Toxiproxy takes seconds to change a link whose container has ended.
-        await self._set_cut(name, None)
+        await self._set_partition(name, None)
         await self.states.for_each(fault.nodes, stop)
         await self.states.undo_each(fault.nodes, partial(self.states.release, name))
         self.context.interference.in_force.pop(name, None)

@@ -126,7 +126,7 @@ class Run:
             transport="quic",
             before_kill=self.before_kill,
             before_restart=self.boot,
-            broke=self.broke.append,
+            abort=self.broke.append,
         )
 
     def boot(self, node: int) -> None:
@@ -180,10 +180,10 @@ def play(script) -> Run:
     async def run() -> Run:
         made = Run()
         for step in script(made):
-            await made.faults.settled()
+            await made.faults.wait_until_settled()
             if step:
                 await asyncio.sleep(step)
-        await made.faults.settled()
+        await made.faults.wait_until_settled()
         await made.faults.close()
         return made
 
