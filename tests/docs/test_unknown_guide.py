@@ -21,7 +21,7 @@ def rows(page: str) -> list[list[str]]:
 def strings_of_the_code() -> str:
     files = [*(ROOT / "checkers").rglob("*.py")]
     for folder in ("run", "search", "outcome", "fit", "subjects", "backends/real", "backends/local"):
-        files += (ROOT / "harness" / folder).glob("*.py")
+        files += (ROOT / "harness" / folder).rglob("*.py")
     nodes = (node for file in files for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))))
     return "\n".join(node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str))
 
