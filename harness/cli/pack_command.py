@@ -12,8 +12,8 @@ from harness.cli.commands import run_to_explain
 from harness.cli.one_run import is_of_probe
 from harness.explain import probes
 from harness.pack.contents import Contents
+from harness.pack.final_scan import PossibleSecret
 from harness.pack.folder import write_folder
-from harness.pack.last_search import Doubt
 from harness.plan.stored_plan import read_plan
 from harness.run.records.packed import README, SUBJECT
 from harness.run.records.store import PLAN, find, safe_name
@@ -57,8 +57,8 @@ def pack(path: Path, folder: Path | None, included: Sequence[Path] = ()) -> int:
         say(f"a smaller schedule is easier to read: {knhk('shrink', whole)} --for 5m, and pack again")
     say(f"no search finds each secret, so read the folder before you send it. Begin with {folder / README}")
     say(f"repeat it: {knhk('replay', folder)}")
-    if contents.doubts:
-        say("these may be secrets, and are still in the folder:", *_doubt_lines(contents.doubts, folder))
+    if contents.possible_secrets:
+        say("these may be secrets, and are still in the folder:", *_doubt_lines(contents.possible_secrets, folder))
     return EXIT_UNKNOWN if contents.problem else EXIT_VALID
 
 
@@ -88,7 +88,7 @@ def _options(included: Sequence[Path]) -> list[str]:
     return [word for path in included for word in ("--include", str(path))]
 
 
-def _doubt_lines(doubts: Sequence[Doubt], folder: Path) -> Iterator[str]:
+def _doubt_lines(doubts: Sequence[PossibleSecret], folder: Path) -> Iterator[str]:
     for file, group in groupby(doubts, key=lambda doubt: doubt.file):
         own = list(group)
         limit = DOUBTS_OF_A_FILE if file.startswith(f"{SUBJECT}/") else DOUBTS_OF_A_LOG

@@ -1,18 +1,27 @@
-"""Hands a failure to a maintainer, who repeats it and checks a repair.
+"""Implements `knhk pack`, which writes a failed run into a self-contained folder for a bug report.
 
-`folder` writes the folder, in these steps:
+The *sender* packs the folder.  The *recipient*, usually a maintainer of the system under test, replays it to reproduce
+the failure and to verify a fix.  The folder must contain everything that the run needs, and none of the sender's
+secrets.  `folder.write_folder` builds it in these steps:
 
-1. `files` finds what the subject and the plan need, and `privacy` holds back what is ignored.  `secret_search` finds
-   secrets, and `copies` writes the files with placeholders.
-2. `trial` replays the copy in another process.  That shows whether the folder is complete, and gives the trace hash and
-   the logs that its reader will get.  If the trial does not show the failure, the folder keeps the stored run.
-3. `readme` writes the report.
-4. `last_search` searches the finished folder for the secrets, and lists what else may be one.
+1. `files` finds the files that the subject and the plan need, and `privacy` withholds the ignored ones.
+2. `secret_search` finds the secrets, and `copies` writes the files with a placeholder such as SECRET_1 for each.
+3. `trial` replays the folder in another process.  That shows whether the folder is complete, and produces the trace
+   hash and the logs that the recipient will get.  If it does not reproduce the failure, the stored run is packed.
+4. `readme` writes the bug report from the summary in `contents`.
+5. `final_scan` redacts any known secret that is left, and lists the possible secrets for the sender to review.
 
-A replay with another build uses `other_builds` to say so, and `tries` to look for the failure with other seeds.
+These modules support those steps:
 
-`privacy` asks ignored.py and build_context.py what may leave the project, and env_files.py says which variables keep
-their values.  `harness.support.secret_values` has the names of secrets and their placeholders.  `secret_search` adds
-the patterns of a scanner, and values that look random.  `names` keeps the names in code that equal a secret.
-`harness.run.programs` has recorded the builds of the run.
+    ignored, gitignore   which files Git and Docker ignore
+    build_context        which files a Dockerfile copies
+    env_files            a compose project's env files, and which of their values may stay
+    token_formats        the formats of well-known API tokens
+    name_collisions      secrets that are also identifiers in the code, such as the password "admin"
+    archives, texts      reading compressed files and text files
+    asked_version        runs a program with `--version`
+
+`knhk replay` uses `other_builds` to report that a program has changed, and `tries` to check that build with other
+seeds.  `harness.support.secret_values` recognizes secrets by name, and assigns the placeholders.
+`harness.run.programs` records the builds of each run.
 """

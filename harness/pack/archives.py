@@ -1,4 +1,8 @@
-"""Opens compressed files and archives in memory, so that they can be searched."""
+"""Unpacks compressed files and archives in memory, so that `final_scan` can search them for secrets.
+
+It reads gzip, bzip2, xz, zstd, tar and zip, which includes jars.  The format is recognized by the content, not by the
+file name.  Limits on size and nesting protect against archives that expand without bounds.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +21,11 @@ if sys.version_info >= (3, 14):
 else:
     from backports import zstd
 
-BYTES_MAX = 256 << 20
-"""For all that one file unpacks to."""
+UNPACKED_BYTES_MAX = 256 << 20
+"""The maximum total size that one file may unpack to."""
 DEPTH_MAX = 4
-_COMPRESSIONS: dict[bytes, Callable[[IO[bytes]], Any]] = {
+"""The maximum nesting of archives.  A .tar.gz has two levels."""
+_DECOMPRESSORS_BY_MAGIC: dict[bytes, Callable[[IO[bytes]], Any]] = {
     b"\x1f\x8b\x08": gzip.open,
     b"BZh": bz2.open,
     b"\xfd7zXZ\0": lzma.open,
@@ -29,45 +34,48 @@ _COMPRESSIONS: dict[bytes, Callable[[IO[bytes]], Any]] = {
 
 
 class Member(NamedTuple):
+    """One file within an archive."""
+
     name: str
-    """Its path in the archive.  Empty for a file that is no archive."""
+    """The path in the archive.  Empty for an ordinary file, and for the content of a plain compressed file."""
     content: bytes
-    is_closed: bool = False
+    is_unreadable: bool = False
     """Whether it is an archive that is damaged, encrypted or too large."""
 
 
 def members_of(content: bytes) -> Iterator[Member]:
-    """Yield the files in an archive, and in the archives within it.  Any other file is its own only member."""
-    waiting = [("", content, 0)]
-    room = BYTES_MAX
-    while waiting:
-        name, content, depth = waiting.pop()
-        is_archive = is_closed = False
+    """Yield the files in an archive, including those in nested archives.  Any other file is its own only member."""
+    pending = [("", content, 0)]
+    bytes_left = UNPACKED_BYTES_MAX
+    while pending:
+        name, content, depth = pending.pop()
+        is_archive = is_unreadable = False
         try:
             for inner_name, stream in _entries(content):
                 is_archive = True
-                inner = stream.read(room + 1)
-                is_closed = depth == DEPTH_MAX or len(inner) > room
-                if is_closed:
+                inner = stream.read(bytes_left + 1)
+                is_unreadable = depth == DEPTH_MAX or len(inner) > bytes_left
+                if is_unreadable:
                     break
-                room -= len(inner)
-                waiting.append(("/".join(filter(None, (name, inner_name))), inner, depth + 1))
+                bytes_left -= len(inner)
+                pending.append(("/".join(filter(None, (name, inner_name))), inner, depth + 1))
         except Exception:  # each format has its own errors
-            is_closed = True
-        if is_closed or not is_archive:
-            yield Member(name, content, is_closed)
+            is_unreadable = True
+        if is_unreadable or not is_archive:
+            yield Member(name, content, is_unreadable)
 
 
 def _entries(content: bytes) -> Iterator[tuple[str, IO[bytes]]]:
-    for mark, open_stream in _COMPRESSIONS.items():
-        if content.startswith(mark):
+    """Yield the name and a stream for each direct member.  Yield nothing if `content` is not an archive."""
+    for magic, open_stream in _DECOMPRESSORS_BY_MAGIC.items():
+        if content.startswith(magic):
             yield "", open_stream(BytesIO(content))
             return
     if content[257:262] == b"ustar":
         with tarfile.open(fileobj=BytesIO(content), mode="r:") as tar:
             for entry in filter(tarfile.TarInfo.isfile, tar):
                 yield entry.name, tar.extractfile(entry) or BytesIO()
-    elif content.startswith((b"PK", b"#!")) and zipfile.is_zipfile(BytesIO(content)):  # a jar may follow a script
+    elif content.startswith((b"PK", b"#!")) and zipfile.is_zipfile(BytesIO(content)):  # a jar may begin with a script
         with zipfile.ZipFile(BytesIO(content)) as archive:
             for member in archive.infolist():
                 yield member.filename, archive.open(member)

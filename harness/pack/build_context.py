@@ -1,7 +1,10 @@
-"""Finds the files of its context that the build of an image reads: those that COPY, ADD or a mount of RUN names.
+"""Finds the files that an image build reads from its build context.
 
-All stages count.  A variable in a name may stand for anything, so its whole directory counts.
-Cannot see: the ONBUILD instructions of a base image.
+A compose service with `build: .` has the whole project as its context, but `pack` should take only what the image
+needs.  So `files` asks this module which paths the Dockerfile names in COPY, ADD or `RUN --mount=type=bind`.
+
+All stages count.  A variable may expand to anything, so `COPY src/${NAME}.py /` selects all of src/.  The ONBUILD
+instructions of a base image are not seen.
 """
 
 from __future__ import annotations
@@ -16,49 +19,53 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from harness.pack.ignored import DockerIgnores, matches_in_docker, may_match_below
-from harness.pack.texts import beginning_of
+from harness.pack.texts import read_head
 
-ALL = "**"
+WHOLE_CONTEXT = "**"
 _INSTRUCTION = re.compile(r"^[ \t]*(COPY|ADD|RUN)[ \t]+((?:--\S+[ \t]+)*)(.*)", re.IGNORECASE | re.MULTILINE)
 
 
 class Build:
-    """`spec` is the `build` of a service.  Raises OSError."""
+    """The image build of one compose service.  `spec` is the `build` table of the service.  Raises OSError."""
 
     def __init__(self, spec: Mapping[str, Any]) -> None:
         self.context = Path(spec["context"])
         self.dockerfile = Path(os.path.normpath(self.context / spec.get("dockerfile", "Dockerfile")))
         self.ignores = DockerIgnores(self.context, self.dockerfile)
-        self._sources = list(sources_in(spec.get("dockerfile_inline") or beginning_of(self.dockerfile)))
+        self._sources = list(_source_patterns(spec.get("dockerfile_inline") or read_head(self.dockerfile)))
 
     def reads(self, path: Path) -> bool:
-        """Whether the build reads this file, or may read one below this directory."""
-        name = PurePosixPath(path.relative_to(self.context))
+        """Return whether the build reads this file, or may read a file below this directory."""
+        relative_path = PurePosixPath(path.relative_to(self.context))
         if path.is_dir():
-            is_copied = any(may_match_below(name, source) for source in self._sources)
+            is_copied = any(may_match_below(relative_path, source) for source in self._sources)
             return is_copied and not self.ignores.ignores_all_below(path)
-        return any(matches_in_docker(name, source) for source in self._sources) and not self.ignores.ignores(path)
+        return any(matches_in_docker(relative_path, source) for source in self._sources) and not self.ignores.ignores(
+            path
+        )
 
 
-def sources_in(dockerfile: str) -> Iterator[str]:
-    """Yield the pattern of each source in the context."""
+def _source_patterns(dockerfile: str) -> Iterator[str]:
+    """Yield a pattern for each path that the text of a Dockerfile takes from the build context."""
+    # A directive in the first lines may change the character that continues a line.
     escape = "`" if re.match(r"(?:#.*\n)*#\s*escape\s*=\s*`", dockerfile, re.IGNORECASE) else "\\"
     lines = [line for line in dockerfile.splitlines() if line.strip() and not line.lstrip().startswith("#")]
     joined = re.sub(rf"{re.escape(escape)}[ \t]*\n", "", "\n".join(lines))
     for instruction, options, arguments in _INSTRUCTION.findall(joined):
         if instruction.upper() == "RUN":
-            sources = list(_mounted_by(options.split()))
-        elif "--from=" in options:
+            sources = list(_bind_mount_sources(options.split()))
+        elif "--from=" in options:  # it copies from another stage or image
             sources = []
         else:
-            sources = _words_of(arguments)[:-1]
+            sources = _split_arguments(arguments)[:-1]  # the last argument is the destination
         for source in sources:
-            if "$" in source:
+            if "$" in source:  # keep only the directory before the first variable
                 source = source.partition("$")[0].rpartition("/")[0]
-            yield source if source.strip("./") else ALL
+            yield source if source.strip("./") else WHOLE_CONTEXT
 
 
-def _mounted_by(options: list[str]) -> Iterator[str]:
+def _bind_mount_sources(options: list[str]) -> Iterator[str]:
+    """Yield the paths of the context that the options of a RUN instruction mount."""
     for option in options:
         if option.startswith("--mount="):
             pairs = (part.partition("=") for part in option.removeprefix("--mount=").split(","))
@@ -67,7 +74,8 @@ def _mounted_by(options: list[str]) -> Iterator[str]:
                 yield mount.get("source") or mount.get("src") or "."
 
 
-def _words_of(arguments: str) -> list[str]:
+def _split_arguments(arguments: str) -> list[str]:
+    """Split the arguments of COPY or ADD, which are either a JSON list or words."""
     with suppress(ValueError):
         if arguments.startswith("["):
             return list(map(str, json.loads(arguments)))

@@ -1,4 +1,8 @@
-"""Writes the folder of one failure, whole or not at all."""
+"""Writes the folder of `knhk pack`: one failed run, the files needed to replay it, and a bug report.
+
+`write_folder` is the entry point, and `_Packer.write` has the steps.  The folder is built under a temporary name and
+renamed at the end.  So an error or an interrupt never leaves a partial folder, which might still contain secrets.
+"""
 
 from __future__ import annotations
 
@@ -20,13 +24,13 @@ from harness.explain.render import failing_anomalies
 from harness.explain.schedule import targets
 from harness.pack.asked_version import with_version
 from harness.pack.contents import Contents
-from harness.pack.copies import Copies
-from harness.pack.files import Needs
-from harness.pack.last_search import doubts_in, remove_secrets
-from harness.pack.names import hidden_value
+from harness.pack.copies import FileCopier
+from harness.pack.files import RequiredFiles
+from harness.pack.final_scan import list_possible_secrets, redact_remaining
+from harness.pack.name_collisions import redact_value
 from harness.pack.other_builds import other_builds
 from harness.pack.readme import readme
-from harness.pack.trial import RUN, Trial, try_folder
+from harness.pack.trial import RUN_DIRECTORY, Trial, run_trial
 from harness.plan.campaign import Expect
 from harness.plan.plan import Plan, encode_plan
 from harness.plan.stored_plan import read_plan
@@ -44,39 +48,44 @@ from harness.support.errors import BadInput, require
 from harness.support.output import say
 from harness.support.packed_files import digests_of
 
-TRIES_S = 60.0
-"""For counting how many other seeds show the failure."""
+TRIES_BUDGET_S = 60.0
+"""How long the trial replay may spend on counting how many other seeds reproduce the failure."""
 RUN_BYTES_MAX = 512 << 20
-"""For the history and the logs together."""
+"""The maximum size of the history and the logs together."""
 
 
 def write_folder(run: Path, folder: Path, included: Sequence[Path] = ()) -> Contents:
-    """Pack the smallest schedule of `run`, or else the run itself.  `included` may be ignored.  Raises BadInput."""
+    """Pack the smallest schedule of `run` into the new `folder`, or the run itself if it was not shrunk.
+
+    `included` has the paths that may be packed even if Git ignores them.  Raises BadInput.
+    """
     require(not os.path.lexists(folder), str(folder), "", "exists, and pack overwrites nothing; name a new folder")
     smallest = stored_smallest(run)
     packer = _Packer(smallest.path if smallest and smallest.path else run, included)
     try:
-        with _draft_of(folder) as draft, TemporaryDirectory(prefix="knhk-pack-") as scratch:
+        with _atomic_directory(folder) as draft, TemporaryDirectory(prefix="knhk-pack-") as scratch:
             return packer.write(draft, Path(scratch), folder.name)
     except OSError as error:
         raise BadInput(str(folder), "", f"cannot be written: {error}") from None
 
 
 @contextmanager
-def _draft_of(folder: Path) -> Iterator[Path]:
-    """Yield a directory that gets the name `folder` when the block has ended well."""
+def _atomic_directory(folder: Path) -> Iterator[Path]:
+    """Yield a temporary directory.  Rename it to `folder` if the block succeeds, and remove it otherwise."""
     require(folder.absolute().parent.is_dir(), str(folder), "", f"there is no directory {folder.parent}")
     draft = folder.resolve().with_name(f".knhk-pack-{os.urandom(4).hex()}")
     draft.mkdir()
     try:
         yield draft
-        folder.mkdir()  # a rename alone would replace an empty directory that has come meanwhile
+        folder.mkdir()  # fail if it was created meanwhile: a rename would silently replace an empty directory
         draft.rename(folder)
     finally:
         shutil.rmtree(draft, ignore_errors=True)
 
 
 class _Packer:
+    """Packs one stored run.  The constructor checks that the run has a failure, and raises BadInput if not."""
+
     def __init__(self, run: Path, included: Sequence[Path]) -> None:
         self._run, self._included = run, included
         plan, self._where, _ = read_replay(run, backend=None, subject=None)
@@ -86,18 +95,18 @@ class _Packer:
         require(bool(anomalies), str(run), "", "this run has found no anomaly, so there is no failure to pack")
         require((run / HISTORY).is_file(), str(run), "", f"has no {HISTORY}; replay it, and pack the new run")
         self._anomalies = [name for name in anomalies if name.partition("/")[2] not in plan.expect.allowed]
-        if not self._anomalies:  # the sender expects this bug, but for its maintainer the replay must be red
+        if not self._anomalies:  # the sender's campaign expects this bug, but the recipient's replay must fail
             self._anomalies = anomalies
             plan = replace(plan, expect=Expect())
         self._stored_programs = read_header(run / HISTORY).programs
-        self._build_problem = self._build()
+        self._build_problem = self._build_images()
         self._programs = programs_on(self._where.backend, plan, subject)
         self._secrets = secrets_in(subject, start_commands(subject, plan.cluster.nodes))
         self._secrets.find_in_table({"plan": msgspec.to_builtins([*plan.faults, *plan.checks])}, PLAN)
         self._plan = plan
 
-    def _build(self) -> str:
-        """Build the images for the trial from the sources that will be packed.  Return the error, or ""."""
+    def _build_images(self) -> str:
+        """Build the images for the trial replay from the sources that will be packed.  Return the error, or ""."""
         if has_virtual_time(self._where.backend):
             try:
                 build_for(self._where.subject, archives=True)
@@ -106,112 +115,135 @@ class _Packer:
         return ""
 
     def write(self, folder: Path, scratch: Path, name: str) -> Contents:
-        needs = Needs(self._plan, self._where.subject, self._programs, self._run, self._included)
+        """Fill `folder`, which will be renamed to `name`.  The trial replay stores its run in `scratch`."""
+        subject = self._where.subject
+        required = RequiredFiles(self._plan, subject, self._programs, self._run, self._included)
         plan_text = encode_plan(self._plan).decode()
-        copies = self._copies = Copies(needs, self._where.subject, self._secrets, _files_of(self._run), plan_text)
-        copies.write_subject(folder)
-        self._python_path = tuple(map(copies.name_of, needs.python_path))
+        copier = self._copier = FileCopier(required, subject, self._secrets, _run_files(self._run), plan_text)
+        copier.write_subject(folder)
+        self._python_path = tuple(map(copier.packed_path, required.python_path))
         self._copy_run(self._run, folder)
-        _write_json(folder / PACK, Packed())
+        _write_json(folder / PACK, Packed())  # marks the folder as packed for the trial; it is rewritten below
 
-        variables = {name: hidden_value(self._secrets, name, value) for name, value in copies.variables.items()}
-        project_name = self._name_of_project()
-        trial = Trial(self._build_problem)
-        if has_virtual_time(self._where.backend) and not trial.problem:
-            say("replaying the copy", file=sys.stderr)
-            trial = try_folder(folder, self._anomalies, scratch, variables | project_name, TRIES_S)
-        if trial.trace_hash is not None:
-            for file in _files_of(folder):
-                file.unlink()
-            copies.find_in_logs(_files_of(scratch / RUN))
-            self._copy_run(scratch / RUN, folder)
-        is_shrunk = self._run.resolve().name == SMALLEST and not (self._run / UNFINISHED).exists()
-        packed = Packed(
-            harness=versions()["knhk-harness"],
-            is_shrunk=is_shrunk,
-            trace_hash=trial.trace_hash,
-            tries=trial.tries,
-            failed_tries=trial.failed_tries,
-        )
+        variables = {name: redact_value(self._secrets, name, value) for name, value in copier.variables.items()}
+        trial = self._run_trial(folder, scratch, variables)
 
-        removed = remove_secrets(folder, sorted(filter(Path.is_file, folder.rglob("*"))), self._secrets)
-        if (project := self._where.subject.compose_project) is not None and builders(project):
-            files = [file for file in copies.packed if file not in removed]
-            packed = replace(packed, files=digests_of(folder, files))
+        deleted = redact_remaining(folder, sorted(filter(Path.is_file, folder.rglob("*"))), self._secrets)
+        files = [file for file in copier.packed if file not in deleted]
+        packed = self._metadata(folder, trial, files)
         _write_json(folder / PACK, packed)
-        withheld = {path: why for path, why in needs.privacy.withheld.items() if copies.is_missing(path)}
-        named = {copies.shown_name_of(path): why.reason for path, why in withheld.items() if why.is_named}
-        shown = {name: value if value != copies.variables[name] else None for name, value in variables.items()}
-        installed = (program.file for program in self._programs if program.on_path)
-        named_programs = filter(copies.is_named, installed)
+
+        withheld = {path: why for path, why in required.privacy.withheld.items() if copier.is_missing(path)}
+        # The report names only those withheld files that the packed code names anyway.
+        withheld_by_name = {copier.display_path(path): why.reason for path, why in withheld.items() if why.is_named}
+        # A value without a placeholder comes from an env file that was left out, and may still be private.
+        exports = {name: value if value != copier.variables[name] else None for name, value in variables.items()}
+        installed_programs = (program.file for program in self._programs if program.on_path)
+        outside = {*map(str, required.outside), *filter(copier.is_mentioned, installed_programs)}
         contents = Contents(
             name=name,
             packed=packed,
             anomalies=self._anomalies,
-            subject=self._where.subject,
-            files=[file for file in copies.packed if file not in removed],
-            left_out=copies.left_out | named | removed,
+            subject=subject,
+            files=files,
+            left_out=copier.left_out | withheld_by_name | deleted,
             secrets=[secret for value, secret in self._secrets.found.items() if value in self._secrets.replaced],
-            variables={**shown, **project_name},
-            packages=list(filter(None, map(installed_package, sorted(needs.packages)))),
-            outside=sorted(map(copies.cleaned, {*map(str, needs.outside), *named_programs})),
-            with_senders_paths=copies.with_senders_paths,
-            rebuilt=[copies.cleaned(build.line()) for build in other_builds(self._stored_programs, self._programs)],
-            problem=copies.cleaned(trial.problem, folder),
-            stand_ins=sorted(map(copies.name_of, copies.stand_ins)),
-            masked=sorted(copies.masked),
+            variables={**exports, **self._compose_name_variable()},
+            packages=list(filter(None, map(installed_package, sorted(required.packages)))),
+            outside=sorted(map(copier.sanitize, outside)),
+            with_absolute_paths=copier.with_absolute_paths,
+            rebuilt=[copier.sanitize(build.line()) for build in other_builds(self._stored_programs, self._programs)],
+            problem=copier.sanitize(trial.problem, folder),
+            stand_ins=sorted(map(copier.packed_path, copier.stand_ins)),
+            masked=sorted(copier.masked),
             withheld=withheld,
         )
-        with chdir(folder):  # so that the commands in the page and in the report begin here
+        self._write_reports(folder, contents)
+        return contents._replace(possible_secrets=tuple(list_possible_secrets(folder, self._secrets)))
+
+    def _run_trial(self, folder: Path, scratch: Path, variables: dict[str, str]) -> Trial:
+        """Replay a simulated run from the folder.  If that reproduces the failure, pack the new run instead."""
+        if self._build_problem or not has_virtual_time(self._where.backend):
+            return Trial(self._build_problem)
+        say("replaying the copy", file=sys.stderr)
+        trial = run_trial(folder, self._anomalies, scratch, variables | self._compose_name_variable(), TRIES_BUDGET_S)
+        if trial.trace_hash is not None:
+            for file in _run_files(folder):
+                file.unlink()
+            self._copier.find_in_logs(_run_files(scratch / RUN_DIRECTORY))
+            self._copy_run(scratch / RUN_DIRECTORY, folder)
+        return trial
+
+    def _metadata(self, folder: Path, trial: Trial, files: list[str]) -> Packed:
+        """Return the content of pack.json.  The digests of `files` tell a replay when to rebuild the images."""
+        project = self._where.subject.compose_project
+        builds_images = project is not None and bool(builders(project))
+        return Packed(
+            harness=versions()["knhk-harness"],
+            is_shrunk=self._run.resolve().name == SMALLEST and not (self._run / UNFINISHED).exists(),
+            trace_hash=trial.trace_hash,
+            tries=trial.tries,
+            failed_tries=trial.failed_tries,
+            files=digests_of(folder, files) if builds_images else {},
+        )
+
+    def _write_reports(self, folder: Path, contents: Contents) -> None:
+        with chdir(folder):  # so that the commands in both reports have paths relative to the folder
             stored = read_run(HERE)
             Path(PAGE).write_text(run_page(stored), encoding="utf-8")
             Path(README).write_text(readme(stored, contents), encoding="utf-8")
-        remove_secrets(folder, [folder / PAGE, folder / README], self._secrets)
-        return contents._replace(doubts=tuple(doubts_in(folder, self._secrets)))
+        redact_remaining(folder, [folder / PAGE, folder / README], self._secrets)
 
     def _copy_run(self, run: Path, folder: Path) -> None:
-        names = [file.relative_to(run) for file in _files_of(run)]
+        """Copy a run's plan, history, verdict and logs into the folder, without secrets and the sender's paths."""
+        names = [file.relative_to(run) for file in _run_files(run)]
         plan = replace(read_plan(run / PLAN), expect=self._plan.expect, python_path=self._python_path)
-        plan = msgspec.json.decode(self._copies.cleaned_json(encode_plan(plan)), type=Plan)
+        plan = msgspec.json.decode(self._copier.sanitize_json(encode_plan(plan)), type=Plan)
         (folder / PLAN).write_bytes(encode_plan(plan))
         for name in names:
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             with (folder / name).open("wb") as copy:
-                copy.writelines(self._cleaned_lines(run / name, plan, folder))
+                copy.writelines(self._sanitized_lines(run / name, plan, folder))
 
-    def _cleaned_lines(self, file: Path, plan: Plan, folder: Path) -> Iterator[bytes]:
+    def _sanitized_lines(self, file: Path, plan: Plan, folder: Path) -> Iterator[bytes]:
+        """Yield the content of a run's file for the folder.  A history gets a new header, and loses any torn line."""
         with file.open("rb") as stream:
             if file.suffix == ".json":
-                yield self._copies.cleaned_json(stream.read(), folder)
+                yield self._copier.sanitize_json(stream.read(), folder)
             elif file.name == HISTORY:
                 stream.readline()
-                yield self._copies.cleaned_json(msgspec.json.encode(self._header(file, plan)) + b"\n", folder)
-                yield from (self._copies.cleaned_json(line, folder) for line in stream if line.endswith(b"}\n"))
+                yield self._copier.sanitize_json(msgspec.json.encode(self._packed_header(file, plan)) + b"\n", folder)
+                yield from (self._copier.sanitize_json(line, folder) for line in stream if line.endswith(b"}\n"))
             else:
-                yield from (self._copies.cleaned(line.decode(errors="replace"), folder).encode() for line in stream)
+                yield from (self._copier.sanitize(line.decode(errors="replace"), folder).encode() for line in stream)
 
-    def _name_of_project(self) -> dict[str, str]:
-        """Compose names a project after its directory, and an image that it builds after the project.
+    def _compose_name_variable(self) -> dict[str, str]:
+        """Return the variable that pins the name of a simulated compose project, or nothing for other subjects.
 
-        The copy lies in another directory, but an exact replay needs the same images.
+        Compose names a project after its directory, and a built image after the project.  The packed copy is in another
+        directory, but an exact replay needs the same images.
         """
         project = self._where.subject.compose_project
         if project is None or not has_virtual_time(self._where.backend):
             return {}
         return {"COMPOSE_PROJECT_NAME": project.name}
 
-    def _header(self, history: Path, plan: Plan) -> Header:
+    def _packed_header(self, history: Path, plan: Plan) -> Header:
+        """Return the header of the history, with the packed plan and subject file and with the programs' versions."""
         header = read_header(history)
         subject = header.subject
         if subject is not None and self._where.subject.file is not None:
-            file = self._copies.name_of(self._where.subject.file)
+            file = self._copier.packed_path(self._where.subject.file)
             subject = replace(subject, file=file, in_project=file)
-        programs = list(map(with_version, header.programs or self._programs))  # an older run has recorded none
+        programs = list(map(with_version, header.programs or self._programs))  # older releases recorded none
         return replace(header, subject=subject, programs=programs, plan=msgspec.to_builtins(plan))
 
 
-def _files_of(run: Path) -> list[Path]:
-    """The data directories of real nodes stay behind: they are large, and may have anything.  Raises BadInput."""
+def _run_files(run: Path) -> list[Path]:
+    """Return the history, verdict and logs of a run.  Raises BadInput if they are too large.
+
+    The data directories of real nodes are not packed: they are large, and may contain anything.
+    """
     named = [run / name for name in (HISTORY, VERDICT, MESSAGES, LOG)]
     files = [file for file in (*named, *sorted(run.glob(f"{NODES}/*/*.log"))) if file.is_file()]
     too_large = f"its history and logs have more than {RUN_BYTES_MAX >> 20} MiB; shrink it first"

@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 from pathspec import GitIgnoreSpec, Pattern
 
-from harness.pack.texts import beginning_of
+from harness.pack.texts import read_head
 
 GIT_TIMEOUT_S = 30
 
@@ -114,7 +114,7 @@ def exclude_files(directory: Path) -> list[Path]:
 
 def _follow_pointer(file: Path, prefix: str = "") -> Path | None:
     """Return the directory that a file names, as `.git` does in a worktree or a submodule.  None if it names none."""
-    target = beginning_of(file).removeprefix(prefix).strip()
+    target = read_head(file).removeprefix(prefix).strip()
     return Path(os.path.normpath(file.parent / target)) if target else None
 
 
@@ -133,6 +133,6 @@ def _ask_git_for_excludes(git_directory: Path) -> str | None:
 def _read_excludes_setting(configs: list[Path]) -> str:
     """Return `core.excludesFile` from the first config file that sets it, or "".  Included files are not read."""
     for config in configs:
-        if values := _EXCLUDES_SETTING.findall(beginning_of(config)):
+        if values := _EXCLUDES_SETTING.findall(read_head(config)):
             return str(values[-1]).strip()
     return ""

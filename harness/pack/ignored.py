@@ -19,7 +19,7 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from harness.pack.gitignore import Rule, exclude_files, parse_rules
-from harness.pack.texts import decoded
+from harness.pack.texts import decode_text
 
 
 class _IgnoreFile(NamedTuple):
@@ -82,7 +82,7 @@ def _read_ignore_file(file: Path) -> str:
 
     Git and Docker cannot read UTF-16, but the author still meant to ignore these files.
     """
-    return decoded(file.read_bytes()).text.removeprefix("\ufeff")
+    return decode_text(file.read_bytes()).text.removeprefix("\ufeff")
 
 
 class DockerIgnores:

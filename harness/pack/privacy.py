@@ -1,7 +1,8 @@
-"""Decides which of the files that a run needs may leave the project, and remembers those that may not.
+"""Decides which files may leave the sender's project, and records those that are withheld.
 
-A file stays behind if Git ignores it, or if it is a link to such a file or to a place outside the project.  The user
-overrules this by naming the file, or a directory above it.
+`files` asks here before it adds a file to a packed folder.  A file is withheld if Git ignores it, or if it is a
+symbolic link to an ignored file or to a place outside the project.  In a mounted build context, .dockerignore applies,
+too.  The user overrules all this by naming the file or one of its parents, for example with `--include`.
 """
 
 from __future__ import annotations
@@ -17,68 +18,77 @@ from harness.run.records.store import PLAN
 
 
 class Withheld(NamedTuple):
+    """Why a file or directory is not packed."""
+
     reason: str
     is_named: bool
-    """Whether the subject's code or settings name it.  Otherwise it only lies in a directory that the run uses."""
+    """Whether the subject's code or settings name the path.  Otherwise it is only in a directory that the run uses."""
 
 
 class Privacy:
-    """`is_own` says whether a path lies in the project.  Each method raises OSError."""
+    """The filter for the files of one packed folder.  Each method raises OSError."""
 
-    def __init__(self, root: Path, included: Sequence[Path], is_own: Callable[[Path], bool]) -> None:
+    def __init__(self, root: Path, included: Sequence[Path], is_in_project: Callable[[Path], bool]) -> None:
         self._git = GitIgnores(root)
-        self._is_own = is_own
+        self._is_in_project = is_in_project
         self.allowed = set(included)
         """The files and directories that the user has named."""
         self.withheld: dict[Path, Withheld] = {}
+        """The paths that were asked for and refused so far."""
 
     def admits(self, file: Path) -> bool:
-        """For a file that the subject names."""
-        if reason := self._reason_against(file):
+        """Return whether a file that the subject names may be packed.  If not, record it in `withheld`."""
+        if reason := self._reason_to_withhold(file):
             self.withheld[file] = Withheld(reason, is_named=True)
         return not reason
 
     def files_below(
         self, directory: Path, is_wanted: Callable[[Path], bool], builds: Sequence[DockerIgnores] = ()
     ) -> Iterator[Path]:
-        """Yield the wanted files that may leave, without stored runs, hidden directories and installed packages."""
-        if (reason := self._reason_against(directory)) and not self._has_allowed(directory):
+        """Yield the wanted files below `directory` that may be packed, and record the others in `withheld`.
+
+        Stored runs, hidden directories and installed packages are skipped.  `builds` adds the rules of .dockerignore.
+        """
+        if (reason := self._reason_to_withhold(directory)) and not self._contains_allowed(directory):
             self.withheld[directory] = Withheld(reason, is_named=True)
             return
         for parent, directories, names in os.walk(directory):
-            if PLAN in names:
+            if PLAN in names:  # the directory is a stored run
                 directories.clear()
                 continue
-            entered = [name for name in directories if not name.startswith(".") and name not in SKIPPED_DIRECTORIES]
-            directories.clear()
-            for path in sorted(filter(is_wanted, (Path(parent, name) for name in (*entered, *names)))):
-                reason = self._reason_against(path, builds)
-                if path.is_dir() and (not reason or self._has_allowed(path)):
+            subdirectories = [
+                name for name in directories if not name.startswith(".") and name not in SKIPPED_DIRECTORIES
+            ]
+            directories.clear()  # os.walk enters only the directories that are put back below
+            for path in sorted(filter(is_wanted, (Path(parent, name) for name in (*subdirectories, *names)))):
+                reason = self._reason_to_withhold(path, builds)
+                if path.is_dir() and (not reason or self._contains_allowed(path)):
                     directories.append(path.name)
                 elif reason:
                     self.withheld.setdefault(path, Withheld(reason, is_named=False))
                 elif path.is_file():
                     yield path
 
-    def _has_allowed(self, directory: Path) -> bool:
+    def _contains_allowed(self, directory: Path) -> bool:
         return any(path.is_relative_to(directory) for path in self.allowed)
 
-    def _reason_against(self, path: Path, builds: Sequence[DockerIgnores] = ()) -> str:
+    def _reason_to_withhold(self, path: Path, builds: Sequence[DockerIgnores] = ()) -> str:
+        """Return why the path must not be packed, or "" if it may be."""
         if not self.allowed.isdisjoint((path, *path.parents)):
             return ""
-        if rules := self._git.ignored_by(path):
-            return f"{_short(rules)} ignores it"
+        if ignore_file := self._git.ignored_by(path):
+            return f"{_display_name(ignore_file)} ignores it"
         for build in builds:
             is_ignored = build.ignores_all_below(path) if path.is_dir() else build.ignores(path)
             if build.file is not None and is_ignored:
                 return f"{build.file.name} ignores it"
         target = path.resolve()
-        if target != path and not self._is_own(target):
+        if target != path and not self._is_in_project(target):
             return "it is a link that leaves the project"
-        if target != path and self._reason_against(target, builds):
+        if target != path and self._reason_to_withhold(target, builds):
             return "it is a link to an ignored file"
         return ""
 
 
-def _short(rules: Path) -> str:
-    return ".git/info/exclude" if rules.parts[-2:] == ("info", "exclude") else rules.name
+def _display_name(ignore_file: Path) -> str:
+    return ".git/info/exclude" if ignore_file.parts[-2:] == ("info", "exclude") else ignore_file.name

@@ -1,12 +1,19 @@
-"""Finds the secrets that `pack` replaces, and the values that only may be secrets.
+"""Finds the secrets in the files, variables and logs that go into a packed folder.
 
-    a name that ends like `password`, or a URL's password     replaced
-    a token in a service's own form                           replaced
-    a random value, and a name that hints at a secret         replaced
-    a random value of a variable                              replaced
-    only a random value, or only such a name                  listed: it may be a hash or an id that the run needs
+`copies` calls the `find_in_*` functions before it writes anything.  They add each secret to a `Secrets`, which then
+redacts it in every file.  `final_scan` calls the `possible_secrets_*` functions on the redacted files.
 
-A name hints at a secret if the scanner knows a part of it, or if it has the word `key` or `auth`.
+A value is judged by its name and by how it looks:
+
+    a name that ends like `password`, or the password in a URL   redacted
+    a token in the format of a known service                     redacted
+    a random value under a name that hints at a secret           redacted
+    a random value of an environment variable                    redacted
+    only a random value, or only a hinting name                  listed: it may be a hash or an ID that the run needs
+
+A name *hints at a secret* if it contains a keyword such as `token`, or the word `key` or `auth`.  So
+`MASTER_KEY: h3Zt8Qw1Xv6Bn0Rk` is redacted, whereas `MASTER_KEY: swordfish` and `CLUSTER_ID: h3Zt8Qw1Xv6Bn0Rk` are
+listed for the sender to review.
 """
 
 from __future__ import annotations
@@ -21,7 +28,7 @@ from pathlib import Path, PurePath
 import msgspec
 
 from harness.pack.privacy import Withheld
-from harness.pack.texts import beginning_of
+from harness.pack.texts import read_head
 from harness.pack.token_formats import find_tokens
 from harness.run.programs.builds import files_below
 from harness.support.random_words import looks_random, random_words
@@ -29,33 +36,42 @@ from harness.support.secret_values import PREFIX, Secrets, is_secret_name, is_va
 from harness.support.settings_in_files import Setting, settings_in
 
 ENVIRONMENT = "the environment"
-ALLOWED = "pragma: allowlist secret"
-"""With this comment, the scanner's users say that a line has no secret."""
-SHORTEST = 6
-"""A shorter value stands in any log by chance."""
+"""The source of a secret that comes from an environment variable, as the output names it."""
+ALLOWLIST_COMMENT = "pragma: allowlist secret"
+"""Marks a line as free of secrets.  The scanner detect-secrets uses the same comment, so many projects have it."""
+SECRET_CHARS_MIN = 6
+"""A shorter value occurs in any log by chance."""
+RANDOM_VARIABLE_CHARS_MIN = 16
+"""A random value of this length is a secret in any environment variable, whatever its name."""
 WITHHELD_FILES_MAX, WITHHELD_BYTES_MAX = 200, 64 << 10
-"""Of the ignored files, so many small ones are searched."""
+"""How many of the ignored files are searched, and up to which size."""
+KEY_FILE_CHARS_MAX, KEY_FILE_LINES_MAX = 1000, 5
+"""In a private file below this size, a random word on one of the first lines is a secret."""
+REMEMBERED_LINES_MAX = 100_000
+"""How many distinct lines of a log are remembered, in order to skip their duplicates."""
+
 _ONE_WORD = re.compile(r"[\w+/=.-]+")
-_HASH = re.compile(r"(?i:sha-?\d+|md5|hash|digest|checksum|commit|revision|integrity)\W{0,5}(?:[\w./-]*[:=@])?$")
-_ID = re.compile(r"(?:.*[^A-Za-z\d])?(?:0x)?[\da-fA-F-]+")
+_HASH_LABEL = re.compile(r"(?i:sha-?\d+|md5|hash|digest|checksum|commit|revision|integrity)\W{0,5}(?:[\w./-]*[:=@])?$")
+"""Matches the text before a value that is labelled as a hash, as in `image@sha256:`."""
+_HEX_ID = re.compile(r"(?:.*[^A-Za-z\d])?(?:0x)?[\da-fA-F-]+")
 _KEYWORD = re.compile(
     r"secret|token|passw(?:or)?d|pwd|contrase[nñ]a|_pass\b|(?:db|database|key)_?pass"
     r"|(?:account|api|auth|client|database|db|nessus|priv|private|service)_?key|recaptcha_.*key",
     re.IGNORECASE,
 )
-_LOCK_FILES = (
-    *(".lock", ".lock.json", ".lockfile", ".sum", "go.mod", "package-lock.json", "pnpm-lock.yaml"),
-    *("Cartfile.resolved", "Package.resolved", "cabal.project.freeze"),
+_LOCK_FILE = re.compile(
+    r"(?:\.lock|\.lock\.json|\.lockfile|\.sum|go\.mod|package-lock\.json|pnpm-lock\.yaml"
+    r"|(?:Cartfile|Package)\.resolved|cabal\.project\.freeze)$"
 )
-
-
-def _has_keyword(name: str) -> bool:
-    return _KEYWORD.search(re.sub("[.-]", "_", name)) is not None
+"""The lock files of package managers are full of hashes, so their random words are not listed."""
 
 
 def hints_at_a_secret(name: str) -> bool:
-    has_hint = is_secret_name(name) or _has_keyword(name) or bool(_words_of(name) & {"key", "keys", "auth"})
-    return has_hint and not _is_public(name)
+    """Return whether the name of a setting suggests a secret, as `api_keys` does and `pub_key` does not."""
+    if _is_public(name):
+        return False
+    has_keyword = _KEYWORD.search(re.sub("[.-]", "_", name)) is not None
+    return has_keyword or is_secret_name(name) or bool(_words_of(name) & {"key", "keys", "auth"})
 
 
 def _is_public(name: str) -> bool:
@@ -63,100 +79,127 @@ def _is_public(name: str) -> bool:
 
 
 def _words_of(name: str) -> set[str]:
+    """Split a name in snake case or camel case into lower-case words."""
     return {word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)}
 
 
-def find_in_file(secrets: Secrets, text: str, source: str) -> None:
-    name = PurePath(source).name
-    content = text.removeprefix("\ufeff").strip()
-    is_one_value = "\n" not in content and not re.search(r"[=:] |=[^=]|^[{\[]", content)
-    if is_one_value and (is_secret_name(name.rsplit(".", 1)[0]) or _is_hinted(Setting((name,), content, 1))):
-        secrets.add(name, content, source)
-    secrets.find_in_file(text, source)
-    allowed = _allowed_lines(text)
-    for setting in filter(_is_hinted, settings_in(text, source)):
-        if setting.line not in allowed:
-            secrets.add(".".join(setting.names[-2:]), setting.value, source, spellings=setting.spellings)
-    for kind, token in find_tokens(text):
-        secrets.add(kind, token, source)
+def _is_hinted_random_value(setting: Setting) -> bool:
+    """Return whether a setting has a random value and a name that hints at a secret.
 
-
-def _allowed_lines(text: str) -> set[int]:
-    return {number for number, line in enumerate(text.split("\n"), 1) if ALLOWED in line}
-
-
-def _is_hinted(setting: Setting) -> bool:
-    """The name of its table counts, too, as in {"priv_key": {"value": ...}}."""
+    The name of the enclosing table counts, too, as in {"priv_key": {"value": ...}}.
+    """
     if not looks_random(setting.value) or "://" in setting.value or " " in setting.value or not setting.names:
         return False
-    *above, name = setting.names
-    in_hinting_table = any(map(hints_at_a_secret, above[-1:])) and not _is_public(name)
-    return hints_at_a_secret(name) or (in_hinting_table and bool(_ONE_WORD.fullmatch(setting.value)))
+    *tables, name = setting.names
+    if hints_at_a_secret(name):
+        return True
+    is_in_hinting_table = bool(tables) and hints_at_a_secret(tables[-1]) and not _is_public(name)
+    return is_in_hinting_table and bool(_ONE_WORD.fullmatch(setting.value))
+
+
+def find_in_file(secrets: Secrets, text: str, source: str) -> None:
+    """Add the secrets in the text of a file.  `source` is the file's name, whose suffix selects the syntax."""
+    _find_by_file_name(secrets, text, source)
+    secrets.find_in_file(text, source)
+    allowlisted = _allowlisted_lines(text)
+    for setting in filter(_is_hinted_random_value, settings_in(text, source)):
+        if setting.line not in allowlisted:
+            secrets.add(".".join(setting.names[-2:]), setting.value, source, spellings=setting.spellings)
+    for description, token in find_tokens(text):
+        secrets.add(description, token, source)
+
+
+def _find_by_file_name(secrets: Secrets, text: str, source: str) -> None:
+    """Add the content of a file that holds a single value and is named like a secret, such as db_password.txt."""
+    name = PurePath(source).name
+    content = text.removeprefix("\ufeff").strip()
+    has_structure = "\n" in content or re.search(r"[=:] |=[^=]|^[{\[]", content)
+    if has_structure:
+        return
+    if is_secret_name(name.rsplit(".", 1)[0]) or _is_hinted_random_value(Setting((name,), content, 1)):
+        secrets.add(name, content, source)
+
+
+def _allowlisted_lines(text: str) -> set[int]:
+    return {number for number, line in enumerate(text.split("\n"), 1) if ALLOWLIST_COMMENT in line}
 
 
 def find_in_private_file(secrets: Secrets, text: str, source: str) -> None:
-    """The file is not packed, but a program may log what it has read there."""
+    """Add the secrets of a file that is not packed, because a program may have logged what it read there."""
     find_in_file(secrets, text, source)
-    for line in text.splitlines()[:5]:
-        if _ONE_WORD.fullmatch(line) and looks_random(line) and len(text) < 1000:
-            secrets.add(PurePath(source).name, line, source)
+    if len(text) < KEY_FILE_CHARS_MAX:
+        for line in text.splitlines()[:KEY_FILE_LINES_MAX]:
+            if _ONE_WORD.fullmatch(line) and looks_random(line):
+                secrets.add(PurePath(source).name, line, source)
 
 
 def find_in_withheld(secrets: Secrets, withheld: Mapping[Path, Withheld], packed_text: str) -> None:
-    """The sender's run has read the ignored files, and may have logged their secrets.
+    """Add the secrets of the ignored files.  These are not packed, but the sender's run may have logged their secrets.
 
-    Such a file may also be a build's output, with words like `token: string`.  So a word of the packed code stays.
+    An ignored file may also be build output, with lines like `token: string`.  So a value that also occurs in
+    `packed_text`, the text of all packed files, counts only if it looks random.
     """
-    paths = sorted(withheld, key=lambda path: not withheld[path].is_named)
-    files = (file for path in paths for file in (files_below(path) if path.is_dir() else [path]))
-    small = (file for file in files if file.is_file() and file.stat().st_size <= WITHHELD_BYTES_MAX)
+    named_first = sorted(withheld, key=lambda path: not withheld[path].is_named)
+    files = (file for path in named_first for file in (files_below(path) if path.is_dir() else [path]))
+    small_files = (file for file in files if file.is_file() and file.stat().st_size <= WITHHELD_BYTES_MAX)
     candidates = Secrets()
-    for file in islice(small, WITHHELD_FILES_MAX):
-        if "\0" not in (text := beginning_of(file)):
+    for file in islice(small_files, WITHHELD_FILES_MAX):
+        text = read_head(file)
+        if "\0" not in text:
             find_in_private_file(candidates, text, file.name)
-    for value, (_, name, source) in candidates.found.items():
+    for value, candidate in candidates.found.items():
         if looks_random(value) or value not in packed_text:
-            secrets.add_as_it_is(name, value, source)
+            secrets.add_as_it_is(candidate.name, value, candidate.source)
 
 
 def find_in_variables(secrets: Secrets, variables: Mapping[str, str], source: str) -> None:
+    """Add the secrets among environment variables.  The path of an existing file is no secret, even if it is random."""
     secrets.find_in_table(variables, source)
     for name, value in variables.items():
-        is_long_word = len(value) >= 16 and _ONE_WORD.fullmatch(value)
-        is_hinted = is_secret_name(name) or _is_hinted(Setting((name,), value, 1))
-        if looks_random(value) and (is_long_word or is_hinted) and not os.path.lexists(value):
+        is_long_word = len(value) >= RANDOM_VARIABLE_CHARS_MIN and _ONE_WORD.fullmatch(value)
+        has_hinting_name = is_secret_name(name) or _is_hinted_random_value(Setting((name,), value, 1))
+        if looks_random(value) and (is_long_word or has_hinting_name) and not os.path.lexists(value):
             secrets.add_as_it_is(name, value, source)
-        for kind, token in find_tokens(value):
-            secrets.add(kind, token, source)
+        for description, token in find_tokens(value):
+            secrets.add(description, token, source)
 
 
-def variables_shown_in(logs: Sequence[Path]) -> dict[str, str]:
-    """Return the variables whose secrets stand in a log.  A library may read one that no packed file names."""
+def logged_variables(logs: Sequence[Path]) -> dict[str, str]:
+    """Return the environment variables whose secrets occur in a log.
+
+    A library may read and log a variable that no packed file mentions.
+    """
     candidates = Secrets()
     for name, value in os.environ.items():
         find_in_variables(candidates, {name: value}, name)
-    shown = set()
-    for log in logs if candidates.found else ():
+    if not candidates.found:
+        return {}
+    logged = set()
+    for log in logs:
         with log.open(encoding="utf-8", errors="replace") as lines:
-            shown |= {hit.secret for line in lines for hit in candidates.finder.hits(line)}
-    values = [value for value in shown if len(value) >= SHORTEST]
-    return {name: whole for name, whole in os.environ.items() if any(value in whole for value in values)}
+            logged |= {hit.secret for line in lines for hit in candidates.finder.hits(line)}
+    long_enough = [secret for secret in logged if len(secret) >= SECRET_CHARS_MIN]
+    return {name: value for name, value in os.environ.items() if any(secret in value for secret in long_enough)}
 
 
 def find_in_logs(secrets: Secrets, logs: Sequence[Path], public_words: Container[str]) -> None:
-    """A word of the packed code is no secret, as in "token=expired".  Its placeholder would break that code."""
+    """Add the secrets that occur only in logs, such as the value in `password=hunter2`.
+
+    `public_words` are the words of the packed code.  Such a word is no secret, as in "token=expired", and redacting it
+    would break that code.
+    """
     for log in logs:
-        for _, text in texts_in(log):
+        for _, text in _distinct_lines(log):
             for name, value in (*named_in_log(text), *find_tokens(text)):
-                value = re.split(r"…|\.\.\.", value)[0]  # what follows may be the end of something else
+                value = re.split(r"…|\.\.\.", value)[0]  # what follows an ellipsis may belong to something else
                 is_known = any(hit.end - hit.start >= len(value) - 2 for hit in secrets.finder.hits(value))
-                is_word = value.lower() in public_words and not any(map(str.isdigit, value))
-                if len(value) >= SHORTEST and not is_known and not is_word:
+                is_public_word = value.lower() in public_words and not any(map(str.isdigit, value))
+                if len(value) >= SECRET_CHARS_MIN and not is_known and not is_public_word:
                     secrets.add(name, value, log.name)
 
 
-def texts_in(log: Path) -> Iterator[tuple[int, str]]:
-    """Yield each line of a run's file with its number.  In JSON, each new string counts as a line."""
+def _distinct_lines(log: Path) -> Iterator[tuple[int, str]]:
+    """Yield the number and the text of each line, without duplicates.  In JSON, each string counts as a line."""
     seen: set[str] = set()
     with log.open("rb") as lines:
         for number, line in enumerate(lines, 1):
@@ -165,9 +208,9 @@ def texts_in(log: Path) -> Iterator[tuple[int, str]]:
                 with suppress(msgspec.DecodeError, UnicodeError):
                     texts = list(_strings_in(msgspec.json.decode(line)))
             for text in texts:
-                if len(text) > SHORTEST and text not in seen:
+                if len(text) > SECRET_CHARS_MIN and text not in seen:
                     yield number, text
-            if len(seen) < 100_000:
+            if len(seen) < REMEMBERED_LINES_MAX:
                 seen.update(texts)
 
 
@@ -179,38 +222,47 @@ def _strings_in(value: object) -> Iterator[str]:
             yield from _strings_in(item)
 
 
-def doubts_in_file(secrets: Secrets, text: str, name: str) -> Iterator[tuple[int, str]]:
-    """Yield the line and the reason for each value that may be a secret.  The known ones are already replaced."""
-    allowed = _allowed_lines(text)
-    for setting in settings_in(text, name):
-        own = setting.names[-1] if setting.names else ""
-        is_doubtful = len(setting.value) >= SHORTEST and not setting.value.isdigit() and _is_telling_name(own)
-        is_settled = setting.line in allowed or PREFIX in setting.value or secrets.is_harmless(setting.value)
-        if is_doubtful and not is_settled:
-            yield setting.line, f"the value of {own}"
-    for number, line in enumerate([] if name.endswith(_LOCK_FILES) else text.split("\n"), 1):
-        if number not in allowed and any(_random_words(secrets, line)):
+def possible_secrets_in_file(secrets: Secrets, text: str, file_name: str) -> Iterator[tuple[int, str]]:
+    """Yield the line number and the reason for each possible secret in a file that is already redacted."""
+    allowlisted = _allowlisted_lines(text)
+    for setting in settings_in(text, file_name):
+        name = setting.names[-1] if setting.names else ""
+        is_suspicious = len(setting.value) >= SECRET_CHARS_MIN and not setting.value.isdigit() and _is_suspicious(name)
+        is_safe = setting.line in allowlisted or PREFIX in setting.value or secrets.is_harmless(setting.value)
+        if is_suspicious and not is_safe:
+            yield setting.line, f"the value of {name}"
+    if _LOCK_FILE.search(file_name):
+        return
+    for number, line in enumerate(text.split("\n"), 1):
+        if number not in allowlisted and any(_unexplained_random_words(secrets, line)):
             yield number, "a random word"
 
 
-def _is_telling_name(name: str) -> bool:
-    """A plain `key` is that of a map.  Compose's `secrets` has names."""
+def _is_suspicious(name: str) -> bool:
+    """Return whether the name alone is a reason to list a value.
+
+    A bare `key` is usually the key of a map, and `secrets` in a compose file lists the names of secrets.
+    """
     return name.lower() not in ("key", "keys", "secrets") and hints_at_a_secret(name)
 
 
-def doubts_in_log(secrets: Secrets, log: Path) -> Iterator[tuple[int, str]]:
-    """Logs are full of hexadecimal ids, so these are not listed.  A word is listed where it comes first."""
+def possible_secrets_in_log(secrets: Secrets, log: Path) -> Iterator[tuple[int, str]]:
+    """Yield the line number and the reason for the first occurrence of each random word in a log.
+
+    Hexadecimal IDs are skipped, because logs are full of them.
+    """
     seen: set[str] = set()
-    for number, text in texts_in(log):
-        words = {word for word in _random_words(secrets, text) if not _ID.fullmatch(word)}
+    for number, text in _distinct_lines(log):
+        words = {word for word in _unexplained_random_words(secrets, text) if not _HEX_ID.fullmatch(word)}
         if not words <= seen:
             yield number, "a random word"
         seen |= words
 
 
-def _random_words(secrets: Secrets, line: str) -> Iterator[str]:
+def _unexplained_random_words(secrets: Secrets, line: str) -> Iterator[str]:
+    """Yield the random words of a line that are neither labelled as hashes nor placeholders."""
     for match in random_words(line):
-        before = line[max(0, match.start() - 40) : match.start()]
-        is_hash = _HASH.search(before) or re.match(r"sha\d+-", match[0])
+        text_before = line[max(0, match.start() - 40) : match.start()]
+        is_hash = _HASH_LABEL.search(text_before) or re.match(r"sha\d+-", match[0])
         if not is_hash and is_value(match[0]) and not secrets.is_harmless(match[0]):
             yield match[0]

@@ -1,4 +1,8 @@
-"""Reads a file as text, so that an edited text can be written as its original was."""
+"""Decodes files for the secret search, so that a redacted copy can be written in the encoding of the original.
+
+A file is read as UTF-16 if it begins with a byte order mark, and otherwise as UTF-8.  Decoding never fails: invalid
+bytes become surrogates, and are written back unchanged.
+"""
 
 from __future__ import annotations
 
@@ -8,31 +12,33 @@ from pathlib import Path
 from typing import NamedTuple
 
 TEXT_BYTES_MAX = 4 << 20
-"""A larger file is not edited, but left out if it has a secret."""
-_MARKS = {BOM_UTF16_LE: "utf-16-le", BOM_UTF16_BE: "utf-16-be"}
+"""The size of the largest file that is redacted.  A larger file is left out if it has a secret."""
+_ENCODINGS_BY_BOM = {BOM_UTF16_LE: "utf-16-le", BOM_UTF16_BE: "utf-16-be"}
 
 
-class Text(NamedTuple):
+class DecodedFile(NamedTuple):
     text: str
     encoding: str = "utf-8"
 
     @property
     def is_editable(self) -> bool:
+        """Whether secrets can be replaced in this file: it is neither binary nor too large."""
         return len(self.text) <= TEXT_BYTES_MAX and "\0" not in self.text
 
-    def encoded(self, text: str) -> bytes:
-        return text.encode(self.encoding, errors="surrogateescape")
+    def encode(self, edited_text: str) -> bytes:
+        """Return `edited_text` in the encoding of this file."""
+        return edited_text.encode(self.encoding, errors="surrogateescape")
 
 
-def decoded(content: bytes) -> Text:
-    if encoding := _MARKS.get(content[:2]):
+def decode_text(content: bytes) -> DecodedFile:
+    if encoding := _ENCODINGS_BY_BOM.get(content[:2]):
         with suppress(UnicodeError):
-            return Text(content.decode(encoding), encoding)
-    return Text(content.decode(errors="surrogateescape"))
+            return DecodedFile(content.decode(encoding), encoding)
+    return DecodedFile(content.decode(errors="surrogateescape"))
 
 
-def beginning_of(file: Path) -> str:
-    """Return "" if the file cannot be read."""
+def read_head(file: Path) -> str:
+    """Return the first TEXT_BYTES_MAX bytes of a file as text, or "" if the file cannot be read."""
     with suppress(OSError), file.open("rb") as stream:
-        return decoded(stream.read(TEXT_BYTES_MAX)).text.removeprefix("\ufeff")
+        return decode_text(stream.read(TEXT_BYTES_MAX)).text.removeprefix("\ufeff")
     return ""

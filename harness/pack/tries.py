@@ -1,11 +1,12 @@
-"""The tries by which a replay looks for a failure in another build.
+"""Checks a fix by running the schedule of a failure again with other seeds.
 
-Any change of a program moves its threads and its elections, so the stored seed may pass although the bug is still
-there.  The tries keep the steps and their times, and change the seed.  `pack` counts how many of them fail with the
-faulty build, so that a replay can say what passed tries prove.
+Any change to a program shifts its threads and its elections, so the stored seed may pass although the bug is still
+there.  `knhk replay` therefore follows a pass of another build with *tries*.  A try keeps the steps and their times,
+but changes the seed.  The tries also renumber the nodes, because the seed decides which node leads.
 
-The tries also renumber the nodes, because the seed decides who leads.  If only a few have failed with the faulty build,
-a replay makes up to TRIES_MAX, so that the faulty build would pass them all with a chance of about CHANCE_MAX.
+What passing tries prove depends on how often the buggy build fails them.  `knhk pack` measures that *baseline*, and
+stores it in the folder.  For example, if 2 of 12 tries failed, the buggy build would pass 17 tries with a probability
+of (10/12)**17, which is below FALSE_PASS_PROBABILITY_MAX.  So the replay makes 17 tries.
 """
 
 from __future__ import annotations
@@ -15,23 +16,26 @@ import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from checkers.words import counted
 from harness.explain.render import failing_anomalies
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.search.known_bugs.nearby import seed_variants as seed_variants
+from harness.search.known_bugs.nearby import seed_variants
 from harness.support.output import say
 
 TRIES, TRIES_MAX = 12, 40
-"""A rare failure gets more tries than the usual ones."""
-SECONDS = 300.0
-"""No try begins after this time."""
-CHANCE_MAX = 0.05
-"""The tries speak for a repair only if the faulty build would pass them all so seldom."""
+"""The default number of tries, and the maximum for a failure that is rare in the baseline."""
+BUDGET_S = 300.0
+"""No further try starts after this time."""
+FALSE_PASS_PROBABILITY_MAX = 0.05
+"""Passing tries are evidence of a fix only if the buggy build would pass them all with at most this probability."""
 
 
 class Tries(NamedTuple):
-    """`failed` tries have shown the stored failure, and `other` ones another.  An `unknown` try proves nothing."""
+    """The counts of a series of tries.
+
+    `failed` tries reproduced the stored failure, and `other` tries found a different one.  `unknown` tries had an
+    unknown verdict, and prove nothing.
+    """
 
     made: int = 0
     failed: int = 0
@@ -40,15 +44,16 @@ class Tries(NamedTuple):
 
 
 def tries_needed(before: Tries | None) -> int:
-    """Return how many passed tries would speak for a repair.  `before` are those of the build that had the failure."""
+    """Return how many tries must pass as evidence of a fix.  `before` is the baseline, if it is known."""
     needed = TRIES
     if before is not None and before.failed:
-        while needed < TRIES_MAX and _chance_to_pass(needed, before) > CHANCE_MAX:
+        while needed < TRIES_MAX and _false_pass_probability(needed, before) > FALSE_PASS_PROBABILITY_MAX:
             needed += 1
     return needed
 
 
-def _chance_to_pass(count: int, before: Tries) -> float:
+def _false_pass_probability(count: int, before: Tries) -> float:
+    """Return the probability that the buggy build passes `count` tries."""
     return (1 - before.failed / before.made) ** count
 
 
@@ -56,51 +61,60 @@ def make_tries(
     plan: Plan,
     anomalies: Sequence[str],
     run: Callable[[Plan], Result],
-    seconds: float = SECONDS,
+    budget_s: float = BUDGET_S,
     *,
     before: Tries | None = None,
 ) -> Tries:
-    """`run` carries out one plan.  Each try prints a line."""
+    """Run variants of `plan`, print a line for each, and count how many reproduce one of `anomalies`.
+
+    `run` executes one plan.  `before` is the baseline, if it is known.
+    """
     tries = Tries()
     needed = tries_needed(before)
-    end = time.monotonic() + seconds
-    for number, (words, variant) in enumerate(seed_variants(plan, needed), 1):
-        if time.monotonic() > end:
+    deadline = time.monotonic() + budget_s
+    for number, (description, variant) in enumerate(seed_variants(plan, needed), 1):
+        if time.monotonic() > deadline:
             break
         verdict = run(variant).verdict
-        shown = failing_anomalies(verdict)
-        if not set(anomalies).isdisjoint(shown):
+        found = failing_anomalies(verdict)
+        if not set(anomalies).isdisjoint(found):
             tries = tries._replace(failed=tries.failed + 1)
-        elif not plan.expect.allowed.issuperset(name.partition("/")[2] for name in shown):
+        elif not plan.expect.allowed.issuperset(name.partition("/")[2] for name in found):
             tries = tries._replace(other=tries.other + 1)
         elif verdict.validity == "unknown":
             tries = tries._replace(unknown=tries.unknown + 1)
         tries = tries._replace(made=number)
-        say(f"  try {number} of {needed}, {words}: {', '.join(shown) or verdict.validity}", file=sys.stderr)
+        say(f"  try {number} of {needed}, {description}: {', '.join(found) or verdict.validity}", file=sys.stderr)
     return tries
 
 
 def conclusion(tries: Tries, before: Tries | None) -> list[str]:
-    """Say what the tries prove.  `before` are those of the build that had the failure, if they are known."""
-    count = f"the failure came in {tries.failed} of {_tries(tries.made)}"
+    """Return two lines: the counts, and what they prove.  `before` is the baseline, if it is known."""
+    summary = f"the failure was reproduced in {tries.failed} of {_count_tries(tries.made)}"
     if tries.unknown:
-        count += f"; {tries.unknown} of them had an unknown verdict"
+        summary += f"; {tries.unknown} of them had an unknown verdict"
     if tries.other:
-        count += f"; {tries.other} of them showed another anomaly"
+        summary += f"; {tries.other} of them showed another anomaly"
     if before is not None:
-        count += f". With the packed build it came in {before.failed} of {before.made}"
+        summary += f". With the packed build it was reproduced in {before.failed} of {before.made}"
     if tries.failed:
-        return [count, "so this build has the failure, too"]
+        return [summary, "so this build has the failure, too"]
     if tries.other:
-        return [count, "so this build fails in another way"]
+        return [summary, "so this build fails in another way"]
     if tries.unknown == tries.made:
-        return [count, "that proves nothing"]
+        return [summary, "that proves nothing"]
     if before is None:
-        return [count, "that may be chance, because it is not known how often other seeds had failed. Run a sweep, too"]
-    if _chance_to_pass(tries.made - tries.unknown, before) > CHANCE_MAX:
-        return [count, "that proves little, because the packed build could pass so many tries, too. Run a sweep"]
-    return [count, "so this schedule has probably lost its failure. A sweep looks for other ways to the bug"]
+        return [
+            summary,
+            "that may be chance, because it is unknown how often other seeds failed. Run a sweep, too",
+        ]
+    if _false_pass_probability(tries.made - tries.unknown, before) > FALSE_PASS_PROBABILITY_MAX:
+        return [summary, "that proves little, because the packed build could pass so many tries, too. Run a sweep"]
+    return [
+        summary,
+        "so the failure is probably fixed for this schedule. A sweep looks for other ways to trigger the bug",
+    ]
 
 
-def _tries(count: int) -> str:
-    return counted(count, "try") if count == 1 else f"{count} tries"
+def _count_tries(count: int) -> str:
+    return "1 try" if count == 1 else f"{count} tries"

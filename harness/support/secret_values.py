@@ -1,7 +1,7 @@
 """Finds the values of secrets by their names, and puts placeholders in their place.
 
 A value is a secret if its name ends like `password`, `token` or `api_key`, or if it is the password in a URL.  No list
-of names is complete, so do not extend this one.  `harness.pack.secret_search` asks a scanner, and judges values.
+of names is complete, so do not extend this one.  `harness.pack.secret_search` also judges the values.
 
 Each secret becomes a word such as SECRET_1, the same in all texts.  So a server and its client still agree on their
 password, and a run usually works with the placeholders.
@@ -125,7 +125,7 @@ class Secrets:
         self.replaced: set[str] = set()
         """The values for which some text has got a placeholder."""
         self.also_names: set[str] = set()
-        """The values that code or settings also have as names.  See `harness.pack.names`."""
+        """The values that code or settings also have as names.  See `harness.pack.name_collisions`."""
         self._spellings: dict[str, str] = {}
         self._placeholders: set[str] = set()
         self._finder: Finder | None = None

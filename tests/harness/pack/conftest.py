@@ -79,6 +79,6 @@ def project(tmp_path, monkeypatch, without_shrinking):
     made = Project(tmp_path / "project")
     monkeypatch.chdir(made.root)
     monkeypatch.setattr(sys, "path", list(sys.path))
-    monkeypatch.setattr("harness.pack.folder.TRIES_S", 0.0)
+    monkeypatch.setattr("harness.pack.folder.TRIES_BUDGET_S", 0.0)
     monkeypatch.setattr(tries, "TRIES", 3)
     return made

@@ -1,4 +1,4 @@
-"""The folder of `knhk pack` repeats a failure where the sender's project does not exist."""
+"""The folder of `knhk pack` reproduces a failure where the sender's project does not exist."""
 
 import json
 import re
@@ -12,8 +12,8 @@ from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolate
 from harness.backends.simulator.lockstep.kernel.project_path import GO_MARK
 from harness.cli.parser import main
 from harness.pack import copies, folder
-from harness.pack.copies import Copies
-from harness.pack.files import Needs
+from harness.pack.copies import FileCopier
+from harness.pack.files import RequiredFiles
 from harness.plan.stored_plan import read_plan
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
@@ -31,7 +31,7 @@ def files_in(directory):
     }
 
 
-def assert_repeats_elsewhere(project):
+def assert_reproduces_elsewhere(project):
     """Return the folder's files."""
     assert main(["pack", "store", "bug"]) == 0
     files = files_in(BUG)
@@ -59,7 +59,7 @@ def test_a_folder_has_what_the_run_needs_and_no_secret(project, monkeypatch, cap
     project.edit("test/adapter.py", "    return Ids()", TALKATIVE_START)
     project.fail()
     capsys.readouterr()
-    files = assert_repeats_elsewhere(project)
+    files = assert_reproduces_elsewhere(project)
 
     needed = {"test/subject.toml", "test/adapter.py", "test/faults_of_ours.py", "test/settings/first.txt"}
     assert subject_files(files) == {*needed, "ids/__init__.py", "ids/counting.py"}
@@ -133,9 +133,9 @@ def test_the_reference_mesh_takes_a_users_checker_along(project):
     campaign = POWER_LOSS.partition("faults")[0].replace("400", "20")
     project.write("test/restart.toml", campaign + 'checks = [{ name = "never_content:check" }]')
     project.fail()
-    files = assert_repeats_elsewhere(project)
+    files = assert_reproduces_elsewhere(project)
     assert subject_files(files) == {"test/never_content.py"}
-    assert b"**The rule that is broken:** All is well (" in files["README.md"]
+    assert b"**The violated rule:** All is well (" in files["README.md"]
 
 
 @pytest.mark.nightly
@@ -149,7 +149,7 @@ def test_a_server_that_sees_its_own_path_has_one_trace_in_each_copy(project):
     project.write("test/subject.toml", 'name = "t"\nadapter = "adapter.py"\ntypes = ["gset"]\noptions.way = "unsynced"')
     project.write("test/restart.toml", POWER_LOSS.replace("400", "20").replace("3, d", "2, d").replace("1, 2]", "1]"))
     project.fail("--backend", "sim")
-    files = assert_repeats_elsewhere(project)
+    files = assert_reproduces_elsewhere(project)
     assert subject_files(files) == {"test/subject.toml", "test/adapter.py", "test/tiny_server.py"}
     assert "| subject/test/tiny\\_server.py |" in files["README.md"].decode()
 
@@ -165,7 +165,11 @@ def test_a_maelstrom_program_reaches_beyond_its_project_and_is_packed_with_its_m
     project.edit("test/restart.toml", "faults = ", "# ")
     run = project.fail()
     assert "above the project: True" in (run / "log.txt").read_text()
-    assert subject_files(assert_repeats_elsewhere(project)) == {"test/subject.toml", "test/node.py", "test/answers.py"}
+    assert subject_files(assert_reproduces_elsewhere(project)) == {
+        "test/subject.toml",
+        "test/node.py",
+        "test/answers.py",
+    }
 
 
 @needs_virtual_time
@@ -215,16 +219,16 @@ def test_a_compose_project_keeps_its_build_and_loses_its_secrets(project, tmp_pa
         if "docker compose" not in str(error):
             raise
         pytest.skip(str(error))
-    made = Copies(Needs(plan, subject, [], Path("store")), subject, Secrets())
-    made.write_subject(tmp_path / "bug")
+    copier = FileCopier(RequiredFiles(plan, subject, [], Path("store")), subject, Secrets())
+    copier.write_subject(tmp_path / "bug")
     files = files_in(tmp_path / "bug" / "subject" / "test")
     stand_ins = {"variables", "db.txt"}
     assert files.keys() == {"subject.toml", "adapter.py", "compose.yaml", "app/Dockerfile", "app.conf", *stand_ins}
-    assert {Path(name).name for name in made.left_out} == {".env", "tls.pem"}
+    assert {Path(name).name for name in copier.left_out} == {".env", "tls.pem"}
     variables = re.sub(r"_\d+", "", files["variables"].decode()).splitlines()[1:]
     assert variables == ["DB_PASSWORD=SECRET", "PORT=7000", "TENANT=SECRET", "PEER=app:1"]
     assert files["app.conf"] == b"connect with " + files["db.txt"]
-    assert "from-" not in made.cleaned("from-variables-9") + files["app.conf"].decode()
+    assert "from-" not in copier.sanitize("from-variables-9") + files["app.conf"].decode()
 
 
 COMPOSE = """
@@ -253,7 +257,7 @@ def test_a_compiled_class_brings_its_source_and_no_other(project, compiled, sour
     for name in (compiled, *sources, *others):
         project.write(f"test/{name}", "")
     project.edit("test/subject.toml", "\ntypes", f'\noptions = {{ main = "{compiled}" }}\ntypes')
-    needed = Needs(plan, read_subject(Path("test/subject.toml")), [], Path("store")).files
+    needed = RequiredFiles(plan, read_subject(Path("test/subject.toml")), [], Path("store")).files
     assert [name for name in (*sources, *others) if project.root / "test" / name in needed] == sources
 
 
@@ -263,7 +267,7 @@ def test_a_folder_that_lacks_a_file_says_so(project, monkeypatch, capsys):
     monkeypatch.setattr(copies, "FILE_BYTES_MAX", 1000)
     assert main(["pack", "store", "bug"]) == 2
     output = capsys.readouterr().out
-    assert "subject/ids/counting.py: it has" in output and "has not shown the failure" in output
+    assert "subject/ids/counting.py: it has" in output and "did not reproduce the failure" in output
     assert "**Warning:**" in (BUG / "README.md").read_text()
     assert files_in(BUG)["verdict.json"] == stored["verdict.json"]
 
@@ -306,7 +310,7 @@ def test_pack_overwrites_nothing_and_leaves_no_half_folder(project, monkeypatch,
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(folder, "try_folder", interrupt)
+    monkeypatch.setattr(folder, "run_trial", interrupt)
     assert main(["pack"]) == 130
     monkeypatch.setattr(folder, "RUN_BYTES_MAX", 10)
     assert main(["pack"]) == 64

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from harness.cli.parser import main
-from harness.pack import secret_search as search
-from harness.pack.names import hidden_value, hits_to_replace, note_names
+from harness.pack import secret_search
+from harness.pack.name_collisions import hits_to_redact, record_collisions, redact_value
 from harness.support.secret_values import Secrets
 
 RANDOM = "k7Qx2Vb9Zr4Tn8Wd"
@@ -16,9 +16,9 @@ RANDOM = "k7Qx2Vb9Zr4Tn8Wd"
 def packed(texts):
     secrets = Secrets()
     for name, text in texts.items():
-        search.find_in_file(secrets, text, name)
-    note_names(secrets, texts)
-    hidden = {name: secrets.hidden(text, hits=hits_to_replace(secrets, text, name)) for name, text in texts.items()}
+        secret_search.find_in_file(secrets, text, name)
+    record_collisions(secrets, texts)
+    hidden = {name: secrets.hidden(text, hits=hits_to_redact(secrets, text, name)) for name, text in texts.items()}
     return hidden, secrets
 
 
@@ -73,9 +73,9 @@ def test_a_secret_that_is_no_name_is_replaced_everywhere(value, file, text):
 def test_logs_and_variables_keep_the_name_and_lose_the_secret():
     _, secrets = packed({"gateway.py": 'PASSWORD = "gateway"'})
     log = f'File "gateway.py": password=gateway, sent as {b64encode(b"gateway").decode()}'
-    hidden = secrets.hidden(log, hits=hits_to_replace(secrets, log))
+    hidden = secrets.hidden(log, hits=hits_to_redact(secrets, log))
     assert hidden == 'File "gateway.py": password=SECRET_1, sent as SECRET_1'
-    assert [hidden_value(secrets, name, "gateway") for name in ("DB_PASSWORD", "ROLE")] == ["SECRET_1", "gateway"]
+    assert [redact_value(secrets, name, "gateway") for name in ("DB_PASSWORD", "ROLE")] == ["SECRET_1", "gateway"]
 
 
 def test_a_folder_replays_although_its_passwords_are_names(project, capsys):

@@ -14,11 +14,12 @@ from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR, plan_for
 from harness.pack import asked_version
 from harness.pack.other_builds import other_builds
-from harness.pack.tries import Tries, conclusion, tries_needed, variants
+from harness.pack.tries import Tries, conclusion, tries_needed
 from harness.plan.campaign import campaign_from
 from harness.run.programs.builds import sha256_of, version_of
 from harness.run.programs.record import programs_on
 from harness.run.records.versions import changes_since, versions
+from harness.search.known_bugs.nearby import seed_variants
 from harness.subjects.subject import read_subject
 
 ONE_CUT = {
@@ -102,7 +103,8 @@ def test_a_build_that_only_passes_the_stored_seed_is_red(project, capsys):
 
 def test_the_tries_give_each_node_the_part_of_each_other(plan):
     tried = [
-        (variant.seed, variant.faults[0].fault.nodes, variant.operations[0].node) for _, variant in variants(plan, 12)
+        (variant.seed, variant.faults[0].fault.nodes, variant.operations[0].node)
+        for _, variant in seed_variants(plan, 12)
     ]
     first = plan.operations[0].node
     expected = [(seed, (by,), (first + by) % 3) for seed in range(5, 10) for by in range(3)]
@@ -112,7 +114,7 @@ def test_the_tries_give_each_node_the_part_of_each_other(plan):
 @pytest.mark.parametrize(
     ("tries", "before", "words"),
     [
-        (Tries(12), Tries(12, 6), "probably lost its failure"),
+        (Tries(12), Tries(12, 6), "probably fixed"),
         (Tries(12), Tries(12, 1), "proves little"),
         (Tries(2), Tries(12, 6), "proves little"),
         (Tries(12, unknown=12), Tries(12, 6), "proves nothing"),
@@ -134,7 +136,7 @@ def test_a_repair_gets_the_tries_that_its_packed_failure_needs(project, capsys):
     pack.write_text(json.dumps(json.loads(pack.read_text()) | {"tries": 12, "failed_tries": 6}))
     project.edit("bug/subject/ids/counting.py", "next(self.ids)", "__import__('uuid').uuid4().hex")
     code, record, output = replayed(Path("bug"), capsys)
-    assert (code, record["tries"]["made"]) == (0, 5) and "probably lost its failure" in output
+    assert (code, record["tries"]["made"]) == (0, 5) and "probably fixed" in output
 
 
 def test_the_jars_of_a_class_path_are_programs_and_the_command_has_no_secret(plan, tmp_path):
@@ -174,7 +176,7 @@ def test_a_build_of_equal_size_and_time_has_its_own_hash_and_version(tmp_path):
 @pytest.mark.parametrize(("script", "version"), [("echo server v2.1.0", "2.1.0"), ("echo 1.0 starts; sleep 600", "")])
 @pytest.mark.linux("for namespaces")
 def test_a_program_that_is_asked_for_its_version_writes_nothing_and_is_ended(tmp_path, monkeypatch, script, version):
-    monkeypatch.setattr(asked_version, "SECONDS", 10 if version else 0.3)
+    monkeypatch.setattr(asked_version, "TIMEOUT_S", 10 if version else 0.3)
     file = tmp_path / "server"
     file.write_text(f"#!/bin/sh\ntouch {tmp_path}/data 2>/dev/null\n{script}\n")
     file.chmod(0o755)

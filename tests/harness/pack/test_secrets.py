@@ -11,9 +11,9 @@ import pytest
 
 from checkers.compose import CHECKERS
 from harness.explain.figures import rule
-from harness.pack import secret_search as search
-from harness.pack.env_files import env_files_of, tells_nothing_new, variables_in
-from harness.pack.last_search import doubts_in, remove_secrets
+from harness.pack import secret_search
+from harness.pack.env_files import env_files_of, reveals_nothing_new, variables_in
+from harness.pack.final_scan import list_possible_secrets, redact_remaining
 from harness.pack.privacy import Withheld
 from harness.support.secret_values import Secrets
 
@@ -43,10 +43,10 @@ OF_GITHUB = "ghp" + "_" + (RANDOM * 3)[:36]
 def test_the_name_and_the_value_decide_together(file, text, value, fate):
     text = value.join(text.rsplit("@", 1))
     secrets = Secrets()
-    search.find_in_file(secrets, text, file)
+    secret_search.find_in_file(secrets, text, file)
     hidden = secrets.hidden(text)
-    doubts = list(search.doubts_in_file(secrets, hidden, file))
-    assert (list(secrets.found), bool(doubts)) == ([value] if fate == "replaced" else [], fate == "listed")
+    listed = list(secret_search.possible_secrets_in_file(secrets, hidden, file))
+    assert (list(secrets.found), bool(listed)) == ([value] if fate == "replaced" else [], fate == "listed")
 
 
 def test_a_log_shows_secrets_that_no_file_has(tmp_path, monkeypatch):
@@ -56,15 +56,15 @@ def test_a_log_shows_secrets_that_no_file_has(tmp_path, monkeypatch):
     lines = ["password=hunter2", "amqp://app:swordfish@mq", "token=170000 token=renewed token: expired"]
     log.write_text("\n".join([*lines, b64encode(f"a{RANDOM}".encode()).decode()]))
     secrets = Secrets()
-    search.find_in_logs(secrets, [log], public_words={"renewed"})
+    secret_search.find_in_logs(secrets, [log], public_words={"renewed"})
     assert list(secrets.found) == ["hunter2", "swordfish"]
-    assert search.variables_shown_in([log]) == {"READ_BY_A_LIBRARY": RANDOM}
+    assert secret_search.logged_variables([log]) == {"READ_BY_A_LIBRARY": RANDOM}
 
 
 def test_an_ignored_file_gives_its_secrets_and_no_word_of_the_code(tmp_path):
     (tmp_path / "local.yaml").write_text("password: swordfish\ntoken: string\n")
     secrets = Secrets()
-    search.find_in_withheld(secrets, {tmp_path: Withheld("ignored", is_named=False)}, "name: string")
+    secret_search.find_in_withheld(secrets, {tmp_path: Withheld("ignored", is_named=False)}, "name: string")
     assert list(secrets.found) == ["swordfish"]
 
 
@@ -83,7 +83,7 @@ def tarred(content):
 
 
 @pytest.mark.parametrize("pack", [gzip.compress, lzma.compress, zipped, lambda content: tarred(zipped(content))])
-def test_the_last_search_finds_what_an_earlier_step_has_let_through(tmp_path, pack):
+def test_the_final_scan_finds_what_an_earlier_step_has_let_through(tmp_path, pack):
     (tmp_path / "subject").mkdir()
     contents = {
         "page.html": f"<p>{RANDOM[:11]}</p><script>/a/.test(b)</script>".encode(),
@@ -97,9 +97,12 @@ def test_the_last_search_finds_what_an_earlier_step_has_let_through(tmp_path, pa
     secrets = Secrets()
     secrets.find_in_table({"token": RANDOM, "password": "test", "pin_secret": "987654321"}, "a file")
 
-    assert list(remove_secrets(tmp_path, [tmp_path / name for name in contents], secrets)) == ["subject/private"]
+    assert list(redact_remaining(tmp_path, [tmp_path / name for name in contents], secrets)) == ["subject/private"]
     assert (tmp_path / "page.html").read_text() == "<p>SECRET_1</p><script>/a/.test(b)</script>"
-    assert [doubt[:2] for doubt in doubts_in(tmp_path, secrets)] == [("subject/torn", None), ("plan.json", 2)]
+    assert [found[:2] for found in list_possible_secrets(tmp_path, secrets)] == [
+        ("subject/torn", None),
+        ("plan.json", 2),
+    ]
 
 
 def test_a_file_of_variables_is_found_and_read_as_compose_reads_it(tmp_path):
@@ -117,7 +120,7 @@ def test_a_file_of_variables_is_found_and_read_as_compose_reads_it(tmp_path):
 def test_a_variable_keeps_only_a_value_that_tells_nothing_new():
     public = ["7000", "DEBUG", "512m", "postgres://app:SECRET_1@db:5432/app", "0.0.0.0:80", ""]
     private = ["acme", "db.acme.example", "4111 1111 1111 1111", "123456789"]
-    assert [value for value in (*public, *private) if tells_nothing_new(value, {"app", "db"})] == public
+    assert [value for value in (*public, *private) if reveals_nothing_new(value, {"app", "db"})] == public
 
 
 def test_each_checker_that_can_fail_states_its_rule_in_a_sentence():
