@@ -1,16 +1,27 @@
-"""Changes the parts of a campaign that are not its point, so that another subject can run it.
+"""Rewrites a campaign so that a subject other than the reference mesh can run it.
 
-Each step changes one part and notes the change in words.  A part that the campaign's point needs stays as it is, and
-`plan_obstacles` then gives the reason for the skip.
+`harness.fit.fit` creates a `Fitting` for each campaign that has `fit.enabled`, before the campaign is compiled.  Each
+`_fit_*` method adapts one aspect, and most add a note for the user.  For example, a subject that has only registers
+gets the note "register instead of gset, which my-store does not have".
 
-A campaign says what its point is: its `required` faults, `fit.keep_types`, and all that `fit.optional` does not name.
-A step that only puts something equal in a part's place calls `_change`.  A step after which the campaign shows less
-calls `_leave_out`, which also replaces the campaign's `shows`.
+What is essential to a campaign is never changed: its `required` faults, the types in `fit.keep_types`, and its roster,
+Byzantine nodes and packet loss unless `fit.optional` names them.  If the subject cannot have such a part,
+`plan_obstacles` later gives the reason to skip the campaign.
 
-The steps run once, in the order of `Fitting.__init__`, and each sees the result of those before it.  The types come
-early, because most other steps ask what the workloads are.  The pace comes before each step that sets a time.
+There are two kinds of change.  `_change` substitutes something equivalent.  `_weaken` makes the campaign test less, so
+it also replaces `shows`, the sentence that tells the user what a passed run has shown.
 
-Budgets of `work`, `footprint` and `ticks` judge only the reference mesh.  Another subject's ticks have its own budgets.
+The steps run once, in the order of `Fitting.__init__`, and each sees the result of the earlier ones.  The types come
+early, because most other steps look at the workloads.  The pace comes before every step that sets a time.
+
+Terms used here:
+
+- A *swarm* is the table `[swarm]`, from which the seed draws many short faults.
+- A *capability* is something that the backend can do to this subject, such as "kill-torn" or "latency".
+- A *round* is the time in which the subject replaces a leader, or spreads a write.
+- The *roster* is the list of voters that stable writes and quorum reads need.
+- A subject under the *node contract* (`kind.contract`) was written for this harness, and promises to answer under
+  faults.  `kind.budgets` is true only for the reference mesh.
 """
 
 from __future__ import annotations
@@ -41,8 +52,8 @@ from harness.fit.checks.guarantee import describe_guarantee, has_users_sentence
 from harness.fit.cluster.byzantine_quorums import size_for
 from harness.fit.cluster.pace import for_remote_calls, stretched, time_factor
 from harness.fit.faults.failover import possible_failover
-from harness.fit.faults.good_network import GOOD, as_faults, must_end_at_heal
-from harness.fit.load.types import as_type, with_bearable_load
+from harness.fit.faults.good_network import GOOD_NETWORK, as_faults, must_end_at_heal
+from harness.fit.load.types import as_type, with_capped_background_load
 from harness.plan.campaign import Campaign, CheckSpec, Load, NodeLimits, WorkloadSpec
 from harness.plan.custom import workload_named
 from harness.plan.members import CHECK
@@ -50,22 +61,29 @@ from harness.subjects.subject import Subject, not_tolerated, previous_of, why_no
 from harness.subjects.tick_budgets import check_options
 from harness.support.named import is_reference
 
-LATENCY_MS = 100.0
-"""The latency that stands in for a link fault which the transport hides."""
+SUBSTITUTE_LATENCY_MS = 100.0
+"""The latency that replaces loss, duplication or reordering on a transport that hides them."""
 RESTART_S = 2.0
-"""The time for a real node to start and to take writes again, before its next power loss."""
-OTHER_TYPES = 0.3
-"""The share of the seeds in which a campaign for majorities loads one of the subject's other types."""
-MORE_SMALL_WRITES = 2
-"""A swarm's backlog has so many times the writes, if they cannot be large."""
+"""The time that a real node needs to restart and take writes again, before its next power loss."""
+OTHER_TYPES_SHARE = 0.3
+"""The share of seeds in which a campaign for consensus systems loads types other than the ones that it names."""
+SMALL_WRITES_FACTOR = 2
+"""The factor by which a swarm's rate grows if the subject cannot take its large values."""
 ROUNDS_TO_RECOVER = 10
+"""The number of rounds that a subject gets to recover from faults."""
 COST_CHECKS = ("work", "footprint", "ticks")
+"""The checks whose budgets in bundled campaigns were set for the reference mesh."""
 ROSTER_CHECKS = ("quorum", "partition", "accountability")
-ROSTER_BUDGETS = ("stable_ok_min", "quorum_ok_min")
+"""The checks that make sense only in a cluster with a roster."""
+ROSTER_OPTIONS = ("stable_ok_min", "quorum_ok_min")
+"""The options of other checks that make sense only with a roster."""
 
 
 class Fitting:
-    """One drawn campaign, fitted to a subject and the capabilities of its backend.  `notes` lists the changes."""
+    """Fits a campaign, whose ranges are already resolved, to a subject and the capabilities of its backend.
+
+    The constructor does all the work.  Afterwards, `campaign` is the result and `notes` describes the changes.
+    """
 
     def __init__(self, campaign: Campaign, seed: int, subject: Subject, capabilities: Collection[str]) -> None:
         self.campaign = campaign
@@ -88,7 +106,7 @@ class Fitting:
         self._fit_disks()
         self._fit_roster()
         self._fit_byzantine()
-        self._fit_tolerance()
+        self._fit_twins_and_tampering()
         self._fit_reports()
         self._fit_loss()
         self._fit_deadline()
@@ -96,7 +114,7 @@ class Fitting:
         self._fit_timeout()
         if not subject.kind.contract:
             self._fit_network()
-            self._fit_server()
+            self._drop_contract_demands()
         self._end_poor_network()
         if not subject.kind.budgets:
             self.campaign = replace(self.campaign, faults=tuple(map(self._nearest_possible, self.campaign.faults)))
@@ -104,40 +122,47 @@ class Fitting:
             self._fit_availability()
 
     def _change(self, note: str, **fields: object) -> None:
+        """Replace these fields of the campaign, and add the note."""
         self.campaign = replace(self.campaign, **fields)
         self.notes.append(note)
 
-    def _leave_out(self, note: str, **fields: object) -> None:
-        """Make a change after which the campaign claims less."""
+    def _weaken(self, note: str, **fields: object) -> None:
+        """Make a change after which the campaign tests less, and switch to its weaker sentence `fit.shows`."""
         self._change(note, shows=self.campaign.fit.shows or self.campaign.shows, **fields)
 
     def _fit_backlog(self, seed: int) -> None:
-        """Large values are not the point of a swarm, but only its cheapest way to a large backlog."""
-        subject, written = self._subject, self.campaign.workloads
-        if self.campaign.swarm is None or not any(spec.value_bytes for spec in written):
+        """Replace a swarm's large values by more small writes, if the subject cannot take large values.
+
+        A swarm uses large values only as the cheapest way to build up a large backlog.
+        """
+        subject, original = self._subject, self.campaign.workloads
+        if self.campaign.swarm is None or not any(spec.value_bytes for spec in original):
             return
         candidates = [subject.workloads[type] for type in self._candidate_types(seed)]
         growing = [workload for workload in candidates if workload.grows]
         if growing and ("long-strings" in subject.takes or all(workload.owned for workload in growing)):
             return
         workloads = tuple(
-            replace(spec, value_bytes=None, rate=spec.rate * MORE_SMALL_WRITES) if spec.value_bytes else spec
-            for spec in written
+            replace(spec, value_bytes=None, rate=spec.rate * SMALL_WRITES_FACTOR) if spec.value_bytes else spec
+            for spec in original
         )
         self._change(f"more writes instead of large ones, which {subject.name} does not take", workloads=workloads)
 
     def _fit_types(self, seed: int) -> None:
-        """Replace each type that the subject lacks.  The seed draws among its types that have the fewest workloads."""
-        written = self.campaign.workloads
-        workloads = list(written)
+        """Replace each workload type that is no candidate by one of the subject's types.
+
+        The replacement is the suitable type with the fewest workloads so far, so that the run covers many types.
+        """
+        original = self.campaign.workloads
+        workloads = list(original)
         offered = self._subject.workloads
         candidates = self._candidate_types(seed)
         replaced_by: dict[str, list[str]] = {}
         for index, spec in enumerate(workloads):
             if spec.type in candidates or spec.type in self.campaign.fit.keep_types:
                 continue
-            stream(seed, "fit", index).shuffle(candidates)  # this breaks the tie below
-            suitable = [name for name in candidates if self._can_stand_in(name, spec)]
+            stream(seed, "fit", index).shuffle(candidates)  # the seed breaks ties in `min` below
+            suitable = [name for name in candidates if self._can_replace(name, spec)]
             if not suitable:
                 continue
             types_in_use = [workload.type for workload in workloads]
@@ -147,66 +172,77 @@ class Fitting:
                 replaced_by.setdefault(chosen, []).append(spec.type)
         for chosen, replaced in replaced_by.items():
             note = f"{chosen} instead of {', '.join(dict.fromkeys(replaced))}"
-            is_by_choice = self.campaign.fit.only == "majority" and all(name in offered for name in replaced)
-            if not is_by_choice:
+            subject_has_them = self.campaign.fit.only == "majority" and all(name in offered for name in replaced)
+            if not subject_has_them:
                 note += f", which {self._subject.name} does not have"
             self._change(note, workloads=tuple(workloads))
-        if tuple(workloads) != written:
-            self.campaign = with_bearable_load(replace(self.campaign, workloads=tuple(workloads)))
+        if tuple(workloads) != original:
+            self.campaign = with_capped_background_load(replace(self.campaign, workloads=tuple(workloads)))
 
     def _candidate_types(self, seed: int) -> list[str]:
-        """Return the subject's types that this seed may load.  No preference applies that would leave none."""
+        """Return the subject's types that this seed may load.
+
+        A campaign for consensus systems prefers linearizable types, and any other campaign prefers the rest.  A
+        campaign with an upgrade prefers types that the previous version has, too.  A preference that leaves no type is
+        ignored.
+        """
         offered = self._subject.workloads
         for_majority = self.campaign.fit.only == "majority"
         types = [name for name, workload in offered.items() if workload.linearizable == for_majority]
-        if not types or any(isinstance(spec, ScenesSpec) for spec in self.campaign.faults):  # scenes suit each type
+        has_scenes = any(isinstance(spec, ScenesSpec) for spec in self.campaign.faults)
+        if not types or has_scenes:  # the fault `scenes` works with any type
             types = list(offered)
-        if for_majority and stream(seed, "fit").random() < OTHER_TYPES:
-            written = {spec.type for spec in self.campaign.workloads}
-            types = [name for name in offered if name not in written] or types
+        if for_majority and stream(seed, "fit").random() < OTHER_TYPES_SHARE:
+            original = {spec.type for spec in self.campaign.workloads}
+            types = [name for name in offered if name not in original] or types
         if self._subject.previous and "upgrade" in map(kind_of, self.campaign.faults):
             of_previous_version = previous_of(self._subject).types
             types = [name for name in types if name in of_previous_version] or types
         return sorted(types)
 
-    def _can_stand_in(self, type: str, spec: WorkloadSpec) -> bool:
+    def _can_replace(self, type: str, spec: WorkloadSpec) -> bool:
+        """Return whether the subject's `type` can carry the workload `spec`."""
         workload = self._subject.workloads[type]
         if spec.value_bytes and not workload.grows:
             return False
         if spec.reads < 1:
             return True
-        # A user's workload need not heed the share of reads.  Without writes, the checkers of queues, logs and sessions
-        # have nothing to judge, and would be unknown.
+        # The workload only reads.  A user's type ("module:name") may ignore that and write anyway.  The checkers of
+        # queues, logs and sessions have nothing to judge without writes, so the verdict would be unknown.
         return not is_reference(type) and tuple(workload.reads) == ("read",) and not workload.sessions
 
     def _fit_keys(self) -> None:
+        """Drop the removes that the subject lacks, and cap the size of values on keys that a node owns."""
         name, keys = self._subject.name, self._subject.owned_keys
         workloads = list(self.campaign.workloads)
         for index, spec in enumerate(workloads):
             workload = workload_named(spec.type)
             if spec.removes and workload.removes_offer and workload.removes_offer not in self._subject.offers:
                 workloads[index] = replace(spec, removes=0.0)
-                self._leave_out(
-                    f"no removes: {name} does not offer {workload.removes_offer}", workloads=tuple(workloads)
-                )
+                self._weaken(f"no removes: {name} does not offer {workload.removes_offer}", workloads=tuple(workloads))
             if not workload.owned:
                 continue
             if spec.removes and not keys.deletes:
                 workloads[index] = replace(spec, removes=0.0)
-                self._leave_out(f"no deletes: {name} has none", workloads=tuple(workloads))
+                self._weaken(f"no deletes: {name} has none", workloads=tuple(workloads))
             if keys.value_bytes_max and spec.value_bytes and spec.value_bytes > keys.value_bytes_max:
                 workloads[index] = replace(workloads[index], value_bytes=keys.value_bytes_max)
                 note = f"values of {keys.value_bytes_max:,} bytes: {name} takes no larger ones"
-                self._leave_out(note, workloads=tuple(workloads))
+                self._weaken(note, workloads=tuple(workloads))
 
     def _fit_route(self) -> None:
-        route, written = self._subject.route, self.campaign.workloads
-        workloads = tuple(replace(spec, route=spec.route or route) for spec in written)
-        if workloads != written:
+        """Give each workload without a `route` that of the subject file.  The route says which node a client asks."""
+        route, original = self._subject.route, self.campaign.workloads
+        workloads = tuple(replace(spec, route=spec.route or route) for spec in original)
+        if workloads != original:
             self._change(f'clients take route = "{route}", as {self._subject.name} asks', workloads=workloads)
 
     def _fit_weak_model(self) -> None:
-        """Say what the stand-ins judge.  The compiler puts them in, because a user's campaign gets them, too."""
+        """Note which types are checked under a weak consistency model, because the subject claims no more.
+
+        This step changes no workload.  The compiler swaps in the weaker ones, because a user's campaign needs them,
+        too.
+        """
         subject = self._subject
         weak = [spec for spec in self.campaign.workloads if spec.type in subject.weak_types]
         if not weak:
@@ -216,9 +252,10 @@ class Fitting:
         if all(spec.route in (None, "stay") for spec in weak):
             note += "; each client stays on its node"
         self.notes.append(note)
-        self._restate_claim()
+        self._restate_shows()
 
     def _fit_no_data(self) -> None:
+        """For a subject that stores no data, replace the workloads by a check of the membership lists."""
         campaign = self.campaign
         needs_its_data = any(spec.type in campaign.fit.keep_types or spec.value_bytes for spec in campaign.workloads)
         if needs_its_data:
@@ -229,7 +266,10 @@ class Fitting:
         self._change(f"only members are judged: {self._subject.name} has no data", workloads=(), checks=checks)
 
     def _fit_swarm(self) -> None:
-        """Draw only among the possible kinds, so that a run keeps its number of faults."""
+        """Limit the swarm to the kinds of fault that are possible.
+
+        Dropping the impossible faults after the draw would leave the run with fewer faults than intended.
+        """
         swarm = self.campaign.swarm
         if not swarm:
             return
@@ -239,44 +279,53 @@ class Fitting:
         if not self._subject.claims_durability:
             kinds = tuple(kind for kind in kinds if kind != "failed-sync")
         kinds = tuple(kind for kind in kinds if ROW_OF[kind].name in self._capabilities)
-        if not kinds and not self._subject.kind.disks:  # a swarm that is about disks would leave its run without faults
+        if not kinds and not self._subject.kind.disks:  # otherwise a swarm of disk faults would have no faults at all
             kinds = tuple(kind for kind in DEFAULT_KINDS if ROW_OF[kind].name in self._capabilities)
         if not kinds:
             self.campaign = replace(self.campaign, swarm=None)
             return
         aimed = swarm.aimed and "leader" in self._subject.offers
-        upkeep = tuple(kind for kind in swarm.upkeep or self._usual_upkeep() if kind in self._capabilities)
+        upkeep = tuple(kind for kind in swarm.upkeep or self._default_upkeep() if kind in self._capabilities)
         resets = tuple(kind for kind in swarm.resets or DRAWS if self._may_draw(ROWS[kind]))
         swarm = replace(swarm, kinds=kinds, aimed=aimed, upkeep=upkeep, resets=resets)
         self.campaign = replace(self.campaign, swarm=swarm)
 
-    def _may_draw(self, row: Capability) -> bool:
-        is_claimed = row.claim is None or row.claim.word in self._subject.tolerates
-        return is_claimed and row.name in self._capabilities
+    def _may_draw(self, capability: Capability) -> bool:
+        """Return whether the backend has this capability, and the subject claims any tolerance that it needs."""
+        is_claimed = capability.claim is None or capability.claim.word in self._subject.tolerates
+        return is_claimed and capability.name in self._capabilities
 
     def _fit_clock_steps(self) -> None:
-        """A swarm leaves a clock wrong for good only if the subject claims to cope with wrong clocks."""
+        """Drop a swarm's optional clock steps, unless the subject claims to tolerate skew.
+
+        A step leaves the clock wrong for the rest of the run.
+        """
         campaign, subject = self.campaign, self._subject
         if campaign.swarm is None or subject.claims_skew:
             return
-        others = tuple(spec for spec in campaign.faults if not _is_optional_step(spec))
+        others = tuple(spec for spec in campaign.faults if not _is_optional_clock_step(spec))
         if others != campaign.faults:
             note = f"no step of a clock: {not_tolerated(subject, 'skew')}"
             self._change(note, faults=others, load=_with_fixed_length(campaign))
 
-    def _usual_upkeep(self) -> tuple[Upkeep, ...]:
-        """Each swarm has it for a program that an adapter runs.  Other subjects have no code of their own for it.
+    def _default_upkeep(self) -> tuple[Upkeep, ...]:
+        """Return the maintenance faults (graceful restarts, operator actions) for a swarm that names none.
 
-        Where there are scenes, they have the operator's actions.  A swarm could only put a crash right behind one.
+        Only a program with an adapter has its own code for them.  If the fault `scenes` is possible, it covers the
+        operator actions, because a swarm could do no more than put a crash right after one.
         """
         if not self._subject.kind.has_adapter:
             return ()
         return ("restart",) if "scenes" in self._capabilities else get_args(Upkeep)
 
     def _fit_failover(self, seed: int) -> None:
-        """Without a leader, the nodes take turns, so that a few seeds in a row have each node away."""
+        """Adapt each `failover` fault.
+
+        If the subject cannot name its leader, the seed selects the node, so that consecutive seeds cover all nodes.
+        """
         roles = self._subject.layout
-        node = seed % (len(roles[0].nodes) if roles else size_for(self._subject, self.campaign.cluster.nodes))
+        candidates = len(roles[0].nodes) if roles else size_for(self._subject, self.campaign.cluster.nodes)
+        node = seed % candidates
         faults = tuple(
             possible_failover(spec, self._subject, self._capabilities, node=node)
             if isinstance(spec, FailoverSpec)
@@ -286,6 +335,7 @@ class Fitting:
         self.campaign = replace(self.campaign, faults=faults)
 
     def _fit_pace(self) -> None:
+        """Scale the campaign's times to the length of the subject's round."""
         subject = self._subject
         round_s = subject.round_s or subject.kind.round_s
         if (factor := time_factor(self.campaign, round_s)) != 1:
@@ -293,8 +343,9 @@ class Fitting:
             self.notes.append(f"{factor:.2g} times the times, for rounds of {round_s:g} s (round_s)")
 
     def _fit_wipes(self) -> None:
+        """Replace disk wipes by plain kills, if the subject does not claim to survive the loss of a disk."""
         campaign, subject = self.campaign, self._subject
-        if campaign.fit.opening:  # its one fault is its point
+        if campaign.fit.opening:  # such a short run exists only for its single fault
             return
         faults = tuple(
             replace(spec, disk="keep") if isinstance(spec, KillSpec) and spec.disk == "wipe" else spec
@@ -302,10 +353,13 @@ class Fitting:
         )
         types = [spec.type for spec in campaign.workloads]
         if faults != campaign.faults and subject.types and not subject.survives_wipes(types):
-            self._leave_out(f"a kill instead of a wipe: {not_tolerated(subject, 'lost-disks')}", faults=faults)
+            self._weaken(f"a kill instead of a wipe: {not_tolerated(subject, 'lost-disks')}", faults=faults)
 
     def _fit_disks(self) -> None:
-        """A subject that claims no durability need not write, so a fault of its disk need not hit anything."""
+        """Make the faults that need disk writes optional, if the subject claims no durability.
+
+        Such a subject may never write to its disk, and a required fault without effect would make the run unknown.
+        """
         if self._subject.claims_durability:
             return
         faults = tuple(replace(spec, required=False) if _needs_writes(spec) else spec for spec in self.campaign.faults)
@@ -314,31 +368,32 @@ class Fitting:
                 f"faults of the disk may hit nothing: {self._subject.name} claims no durability", faults=faults
             )
 
-    def _fit_server(self) -> None:
-        """Leave out the promises of the reference mesh.  A server claims only what its types and its file say."""
+    def _drop_contract_demands(self) -> None:
+        """Drop the demands of the node contract.  Other subjects claim only what their types and files say."""
         self._drop_availability(f"{self._subject.name} may refuse during and after faults")
         if self.notes:
-            self._restate_claim()
+            self._restate_shows()
 
     def _end_poor_network(self) -> None:
+        """Turn a slow or lossy network into faults, so that the nodes start and recover on a good network."""
         campaign = self.campaign
         if not must_end_at_heal(campaign, self._subject):
             return
         self._change(
             "the network is poor only from the first request to the heal",
-            network=GOOD,
+            network=GOOD_NETWORK,
             faults=(*campaign.faults, *as_faults(campaign.network)),
             load=_with_fixed_length(campaign),
         )
-        self._restate_claim()
+        self._restate_shows()
 
     def _drop_availability(self, reason: str) -> None:
         others = tuple(check for check in self.campaign.checks if check.name != "availability")
         if others != self.campaign.checks:
             self._change(f"no budget for availability: {reason}", checks=others)
 
-    def _restate_claim(self) -> None:
-        """Let a bundled campaign say what it shows of this subject.  Its own sentence may promise more."""
+    def _restate_shows(self) -> None:
+        """Replace a bundled `shows` by what the checkers demand of this subject, which may be less."""
         campaign = self.campaign
         if campaign.expect.validity != "valid" or has_users_sentence(campaign):
             return
@@ -346,19 +401,24 @@ class Fitting:
         self.campaign = replace(campaign, shows=shows, fit=replace(campaign.fit, shows=shows))
 
     def _fit_network(self) -> None:
+        """On a slow network, add clients and lengthen their timeout."""
         fitted = for_remote_calls(self.campaign)
         if fitted != self.campaign:
             self.campaign = fitted
             self.notes.append("more clients, which wait longer: a request may cross the slow network")
 
     def _fit_timeout(self) -> None:
+        """Raise the clients' timeout to the `timeout_s` of the subject file."""
         load, timeout_s = self.campaign.load, self._subject.timeout_s
         if timeout_s * 1000 > load.operation_timeout_ms:
             note = f"clients wait {timeout_s:g} s for an answer, as {self._subject.name} asks"
             self._change(note, load=replace(load, operation_timeout_ms=timeout_s * 1000))
 
     def _fit_roster(self) -> None:
-        """Run a campaign for quorums without them, unless it would then expect anomalies that no checker can find."""
+        """Remove an optional roster, with its stable writes and quorum reads, if the subject does not support it.
+
+        The roster stays if, without it, the campaign would expect anomalies that its workloads cannot find.
+        """
         campaign = self.campaign
         reason = why_no_roster(self._subject)
         has_optional_roster = campaign.cluster.roster and "roster" in campaign.fit.optional
@@ -367,17 +427,18 @@ class Fitting:
         findable = {name for spec in campaign.workloads for name in workload_named(spec.type).anomalies}
         if not findable.issuperset(campaign.fit.expect.anomalies):
             return
-        self._leave_out(
+        self._weaken(
             f"no stable writes or quorum reads: {reason}",
             expect=campaign.fit.expect if campaign.fit.expect.anomalies else campaign.expect,
             cluster=replace(campaign.cluster, roster=False, gate_local_writes=False, limits=NodeLimits()),
             workloads=tuple(replace(spec, stable=0.0, quorum=0.0) for spec in campaign.workloads),
             checks=tuple(
-                _without(check, ROSTER_BUDGETS) for check in campaign.checks if check.name not in ROSTER_CHECKS
+                _without_options(check, ROSTER_OPTIONS) for check in campaign.checks if check.name not in ROSTER_CHECKS
             ),
         )
 
     def _fit_byzantine(self) -> None:
+        """Drop optional `byzantine` faults, if the harness cannot act as a Byzantine node in the subject's protocol."""
         campaign = self.campaign
         backend_has_them = any(name.startswith("byzantine") for name in self._capabilities)
         if backend_has_them and not why_no_roster(self._subject):
@@ -385,14 +446,18 @@ class Fitting:
         others = tuple(spec for spec in campaign.faults if not isinstance(spec, ByzantineSpec))
         if others != campaign.faults and "byzantine" in campaign.fit.optional:
             note = f"no Byzantine nodes: the harness cannot lie in the protocol of {self._subject.name}"
-            self._leave_out(note, faults=others, load=_with_fixed_length(campaign))
+            self._weaken(note, faults=others, load=_with_fixed_length(campaign))
 
-    def _fit_tolerance(self) -> None:
-        """Leave out optional Byzantine faults before the plan is made, so that their nodes are used and judged."""
+    def _fit_twins_and_tampering(self) -> None:
+        """Drop optional twins and tampered frames, unless the subject claims to tolerate Byzantine nodes.
+
+        This must happen before the campaign is compiled.  Otherwise the affected nodes would count as Byzantine, and
+        would get no load and no checks.
+        """
         if "byzantine" in self._subject.tolerates:
             return
-        written = self.campaign
-        for spec in written.faults:
+        original = self.campaign
+        for spec in original.faults:
             if spec.required:
                 continue
             if isinstance(spec, TwinsSpec):
@@ -403,9 +468,10 @@ class Fitting:
                 continue
             others = tuple(other for other in self.campaign.faults if other is not spec)
             note = f"no {what}: {not_tolerated(self._subject, 'byzantine')}"
-            self._change(note, faults=others, load=_with_fixed_length(written))
+            self._change(note, faults=others, load=_with_fixed_length(original))
 
     def _fit_reports(self) -> None:
+        """Stop observing the nodes' resources, if the subject does not report events."""
         cluster = self.campaign.cluster
         if "resources" in cluster.observe and "events" not in self._subject.offers:
             observe = tuple(name for name in cluster.observe if name != "resources")
@@ -413,11 +479,13 @@ class Fitting:
             self._change(note, cluster=replace(cluster, observe=observe))
 
     def _fit_loss(self) -> None:
+        """Remove optional packet loss from the network, if the transport hides it."""
         campaign = self.campaign
         if campaign.network.loss and "loss" not in self._capabilities and "loss" in campaign.fit.optional:
-            self._leave_out("no loss on the network: tcp hides it", network=replace(campaign.network, loss=0.0))
+            self._weaken("no loss on the network: tcp hides it", network=replace(campaign.network, loss=0.0))
 
     def _fit_deadline(self) -> None:
+        """Raise the deadline for convergence to the subject's `deadline_s`, and to several of its slow rounds."""
         cluster, deadline_s = self.campaign.cluster, self._subject.deadline_s
         round_s = self._subject.round_s or 0
         if round_s > 1:
@@ -448,7 +516,7 @@ class Fitting:
         self._change(f"{RESTART_S:g} s more between power losses, for real restarts", faults=tuple(faults), load=load)
 
     def _nearest_possible(self, spec: FaultSpec) -> FaultSpec:
-        """Return the possible fault that is most like `spec`.  A required fault is the point, so it stays."""
+        """Return the possible fault that is most like `spec`.  A required fault stays as it is."""
         if spec.required:
             return spec
         if spec.after is not None and spec.after.after != "acknowledge":
@@ -477,11 +545,17 @@ class Fitting:
         transport_hides_loss = "latency" in self._capabilities and "loss" not in self._capabilities
         if isinstance(spec, LinkSpec) and transport_hides_loss and (spec.loss or spec.duplicate or spec.reorder):
             self.notes.append("latency instead of loss, duplication or reordering, which tcp hides")
-            return replace(spec, loss=0.0, duplicate=0.0, reorder=0.0, latency_ms=spec.latency_ms or LATENCY_MS)
+            return replace(
+                spec, loss=0.0, duplicate=0.0, reorder=0.0, latency_ms=spec.latency_ms or SUBSTITUTE_LATENCY_MS
+            )
         return spec
 
     def _fit_costs(self) -> None:
-        """Leave out the budgets for costs.  Work and footprint are usual checks, so they still report their figures."""
+        """Drop the budgets for costs, which were set for the reference mesh.
+
+        If the subject file has its own tick budgets, the check `ticks` gets those.  `work` and `footprint` are default
+        checks, so they still report their figures.
+        """
         checks, subject = self.campaign.checks, self._subject
         if subject.claims_ticks and any(check.name == "ticks" for check in checks):
             claimed = CheckSpec(name="ticks", options=check_options(subject.ticks or {}))
@@ -490,27 +564,29 @@ class Fitting:
         unclaimed = [name for name in COST_CHECKS if name != "ticks" or not subject.claims_ticks]
         if costs := [check.name for check in checks if check.name in unclaimed]:
             note = f"no budgets for {', '.join(costs)}: they were not set for {subject.name}"
-            self._leave_out(note, checks=tuple(check for check in checks if check.name not in costs))
+            self._weaken(note, checks=tuple(check for check in checks if check.name not in costs))
 
     def _fit_availability(self) -> None:
-        """Move the budget for answers to the time without faults, if faults stop nodes.
+        """Relax the required share of successful requests (`ok_min`), if faults stop nodes.
 
-        The share of answers in such a run measures how fast the reference mesh writes and restarts.  Half of the share
-        stays, so that a mesh cannot pass by answering nothing.  Drawn faults may leave no time without faults.
-        A limit for the start was also set for the reference mesh, so the checker's default takes its place.
+        In such a run, the share mostly measures how fast the reference mesh writes and restarts.  So the full share
+        applies only to the time without faults (`calm_ok_min`), and only if a required fault stops nodes: optional
+        faults may leave no such time.  Half of the share still applies to the whole run, so that a subject cannot pass
+        by answering nothing.  `info_max` and `start_max_s` were also set for the reference mesh, and fall back to the
+        checker's defaults.
         """
         if self._subject.needs_majority:
             self._drop_availability("a system that needs a majority must refuse at times")
-        stops = [spec for spec in self.campaign.faults if _interrupts_service(spec)]
-        if not stops:
+        stopping_faults = [spec for spec in self.campaign.faults if _interrupts_service(spec)]
+        if not stopping_faults:
             return
         checks = list(self.campaign.checks)
         for index, check in enumerate(checks):
             if check.name != "availability" or "ok_min" not in check.options:
                 continue
             share = check.options["ok_min"]
-            options = _without(check, ("info_max", "start_max_s")).options | {"ok_min": share / 2}
-            if any(spec.required for spec in stops):
+            options = _without_options(check, ("info_max", "start_max_s")).options | {"ok_min": share / 2}
+            if any(spec.required for spec in stopping_faults):
                 options.setdefault("calm_ok_min", share)
             checks[index] = replace(check, options=options)
             budgets = ", ".join(f"{name} {value:g}" for name, value in options.items())
@@ -519,24 +595,28 @@ class Fitting:
 
 
 def _with_fixed_length(campaign: Campaign) -> Load:
-    """Return the campaign's load with its length written out.  Else the load would get shorter with each lost fault."""
+    """Return the campaign's load with an explicit duration.
+
+    By default the load ends shortly after the last fault, so removing a fault would shorten it.
+    """
     return replace(campaign.load, duration_s=campaign.load_s)
 
 
-def _is_optional_step(spec: FaultSpec) -> bool:
+def _is_optional_clock_step(spec: FaultSpec) -> bool:
     return isinstance(spec, SkewSpec) and spec.mode == "step" and not spec.required
 
 
 def _needs_writes(spec: FaultSpec) -> bool:
+    """Return whether the fault has an effect only if the subject writes to its disk."""
     waits_for_a_write = spec.after is not None and spec.after.after == "persist"
     return waits_for_a_write or isinstance(spec, DiskSpec | SlowDiskSpec)
 
 
 def _interrupts_service(spec: FaultSpec) -> bool:
-    """Whether clients may ask a node that the fault has stopped.  No client asks a node that has left."""
+    """Return whether clients may ask a node that the fault has stopped.  They never ask one that has left."""
     effects = effects_of(acts_like(spec))
     return (effects.stops or effects.may_kill) and not effects.for_good
 
 
-def _without(check: CheckSpec, names: Collection[str]) -> CheckSpec:
+def _without_options(check: CheckSpec, names: Collection[str]) -> CheckSpec:
     return replace(check, options={name: value for name, value in check.options.items() if name not in names})

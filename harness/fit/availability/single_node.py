@@ -1,7 +1,11 @@
-"""Some bundled campaigns try a cluster of one node, which the subject has never claimed to support.
+"""Relaxes the checks for the bundled campaigns that try the subject on a single node.
 
-A correct node may wait for a peer after its restart, so such a cluster need not serve again.  It is judged only by the
-data that it returns, and by crashes after it has served.
+A single node has no peer that could hide a lost write, so it is a good test of durability.  But the subject has never
+claimed to support such a cluster, and a correct node may wait for a peer forever.  So such a *trial* is judged only by
+the data that the node returns, and by crashes after it has served.
+
+`plan_for` calls `judged_by_data` before the run.  Afterwards, `harness.outcome.rules` calls `why_not_serving`, and
+leaves the seed out if the node never worked alone.
 """
 
 from __future__ import annotations
@@ -20,31 +24,35 @@ DOES_NOT_SERVE = "a cluster of one node does not serve"
 
 
 def is_single_node_trial(campaign: Campaign, subject: Subject) -> bool:
+    """Return whether a bundled campaign runs the subject on one node, although its file does not ask for that."""
     return campaign.is_bundled and campaign.fit.only == "single-node" and not subject.layout
 
 
 def judged_by_data(plan: Plan, subject: Subject) -> Plan:
-    """Leave out the checkers that demand answers, or answers in time.  A type's own checker judges data, and stays."""
-    of_types = {entry.checker for entry in plan.objects}
+    """Return the plan without the checks that demand answers, or answers in time.  The checker of each type stays."""
+    type_checkers = {entry.checker for entry in plan.objects}
     checks = tuple(
-        check for check in plan.checks if check.name in of_types or not traits_of(check.name).depends_on_time
+        check for check in plan.checks if check.name in type_checkers or not traits_of(check.name).depends_on_time
     )
     note = f"only data and crashes are judged: the file of {subject.name} does not ask for a cluster of one node"
     return replace(plan, checks=checks, fitted=(*plan.fitted, note))
 
 
 def why_not_serving(evidence: Evidence) -> str | None:
-    """Return one line if, before that first fault, the node has ended, taken no write, or refused each read."""
-    first_kill = next((event.t for _, event in evidence.faults if event.fault in evidence.possible_kills), FOREVER)
+    """Return a message if the node did not work before the first kill, or else None.
+
+    It did not work if it crashed, acknowledged no write, or answered none of its reads.
+    """
+    first_kill_ns = next((event.t for _, event in evidence.faults if event.fault in evidence.possible_kills), FOREVER)
     if evidence.told("harness-failed"):
         return None
     for crash in evidence.told("crashed"):
-        if crash.t < first_kill:
+        if crash.t < first_kill_ns:
             return f"{DOES_NOT_SERVE}: {crash.data.get('error')}"
     workloads = {entry.name: workload_of(entry) for entry in evidence.header.objects}
-    calm = [op for op in evidence.operations if op.invoke.by_client and op.object and op.end_ns <= first_kill]
-    reads = [op for op in calm if workloads[op.object].is_read(op.action, op.value)]
-    writes = [op for op in calm if not workloads[op.object].is_read(op.action, op.value)]
+    before_kill = [op for op in evidence.operations if op.invoke.by_client and op.object and op.end_ns <= first_kill_ns]
+    reads = [op for op in before_kill if workloads[op.object].is_read(op.action, op.value)]
+    writes = [op for op in before_kill if not workloads[op.object].is_read(op.action, op.value)]
     if not any(op.ok for op in writes):
         return f"{DOES_NOT_SERVE}: it took no write"
     if reads and not any(op.ok for op in reads):

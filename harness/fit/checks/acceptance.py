@@ -1,8 +1,15 @@
-"""Fits the acceptance test to a subject that has its own protocol.  It then judges the claims that the subject has.
+"""Adapts the bundled campaign `acceptance` to a subject that has its own protocol.
 
-The test keeps its latency, its Byzantine signer and its partition.  But the strategies of the reference mesh cannot run
-as another program, so the signer is what the subject and the backend allow: a wrong key, and the lies that the node
-sends on request.  If neither is possible, the signer is a twin.  `Fitting` then takes out the roster, if it must.
+That campaign combines latency, a partition and a Byzantine node that signs bad messages.  As written, the Byzantine
+node is our own code, which speaks only the reference mesh's protocol.  For another subject, `plan_for` calls
+`for_own_protocol`, which replaces that node by what the subject and the backend allow:
+
+- the subject's own node, which sends bad signatures and conflicting messages on request (`signer`);
+- the subject's own node with a wrong key;
+- if neither is possible, *twins*: two copies of the node with the same identity.
+
+A subject that does not claim to tolerate Byzantine nodes gets none.  The checks follow the subject's claims, and
+`Fitting` later removes the roster of voters if the subject cannot have one.
 """
 
 from __future__ import annotations
@@ -21,28 +28,37 @@ from harness.plan.campaign import Campaign, CheckSpec
 from harness.subjects.subject import Subject, why_no_roster
 
 ACCEPTANCE = "acceptance"
-MORE_LOAD = 3
-"""Each node must get some writes in the last second of the partition, when it knows that it has no quorum."""
-LIES_S, WRONG_KEY_AFTER_S, TWINS_S = 1.5, 2.0, 3.0
+RATE_FACTOR = 3
+"""The factor for the request rate.
+
+Each node must get some writes in the last second of the partition, when it knows that it has no quorum.
+"""
+LIES_S = 1.5
+"""How long the Byzantine node sends bad messages."""
+WRONG_KEY_AFTER_S = 2.0
+TWINS_S = 3.0
 
 
 def claims_more_than_convergence(subject: Subject) -> bool:
-    """Whether the subject has claims for which the acceptance test adds something to the other campaigns."""
+    """Return whether the subject has claims for which `acceptance` adds something to the other campaigns."""
     is_signing_command = "byzantine" in subject.tolerates and subject.kind.contract and not subject.kind.hosted
     return subject.quorum is not None or subject.claims_ticks or is_signing_command
 
 
 def for_own_protocol(campaign: Campaign, subject: Subject, support: Support) -> Campaign | None:
-    """Return None if the campaign is another one, or stays as it is written."""
-    is_as_reference = "byzantine" in subject.offers and not why_no_roster(subject)
-    if not (campaign.is_bundled and campaign.name == ACCEPTANCE) or is_as_reference:
+    """Return the adapted campaign, or None if it is not `acceptance` or needs no change.
+
+    `support` says which faults the backend can inject.
+    """
+    runs_as_written = "byzantine" in subject.offers and not why_no_roster(subject)
+    if not (campaign.is_bundled and campaign.name == ACCEPTANCE) or runs_as_written:
         return None
     if not claims_more_than_convergence(subject):
         return None
-    first = next(spec for spec in campaign.faults if isinstance(spec, ByzantineSpec))
-    signers = _signers(first, support) if "byzantine" in subject.tolerates else []
+    byzantine_fault = next(spec for spec in campaign.faults if isinstance(spec, ByzantineSpec))
+    signers = _substitute_faults(byzantine_fault, support) if "byzantine" in subject.tolerates else []
     others = [spec for spec in campaign.faults if not isinstance(spec, ByzantineSpec)]
-    checks = [check for check in campaign.checks if check.name != "accountability"]  # it needs forks of our protocol
+    checks = [check for check in campaign.checks if check.name != "accountability"]  # that needs the mesh's protocol
     if subject.quorum is not None:
         checks.append(CheckSpec(name=read_only.NAME, options={"both_sides": not subject.elects}))
     shows = _shows(subject, has_signer=bool(signers))
@@ -50,15 +66,16 @@ def for_own_protocol(campaign: Campaign, subject: Subject, support: Support) -> 
         campaign,
         shows=shows,
         faults=(*others, *signers),
-        workloads=tuple(replace(spec, rate=spec.rate * MORE_LOAD) for spec in campaign.workloads),
+        workloads=tuple(replace(spec, rate=spec.rate * RATE_FACTOR) for spec in campaign.workloads),
         checks=tuple(checks),
         fit=replace(campaign.fit, shows=shows, optional=("roster",)),
     )
 
 
-def _signers(written: ByzantineSpec, support: Support) -> list[FaultSpec]:
+def _substitute_faults(original: ByzantineSpec, support: Support) -> list[FaultSpec]:
+    """Return the faults that replace the Byzantine fault `original`, on the same nodes."""
     capabilities = possible(support)
-    nodes, start_s = written.nodes, written.start_s or 0.0
+    nodes, start_s = original.nodes, original.start_s or 0.0
     faults: list[FaultSpec] = []
     if SIGNER.name in capabilities:
         faults.append(SignerSpec(lie="bad-signature", nodes=nodes, start_s=start_s, duration_s=LIES_S))
@@ -71,6 +88,7 @@ def _signers(written: ByzantineSpec, support: Support) -> list[FaultSpec]:
 
 
 def _shows(subject: Subject, *, has_signer: bool) -> str:
+    """Return the sentence that says what a passed run shows about this subject."""
     claims = ["converge"]
     if subject.quorum is not None or not why_no_roster(subject):
         claims.append("respect their quorum")

@@ -1,8 +1,12 @@
-"""Gives a plan the `deadline_s` of the subject file, when the plan is made and when it is replayed.
+"""Sets a plan's *deadline*: the time in which the nodes must converge after all faults have ended.
 
-Bundled campaigns get that deadline while they are fitted.  A user's campaign gets it here, unless the campaign has its
-own.  So a plan's deadline may be shorter than the subject's on purpose, and a replay must keep it.  For that reason
-each plan notes the subject's deadline: only a later change of the file makes a replay wait longer.
+The deadline grows for three reasons: the subject file has a longer `deadline_s`, the load writes megabytes that must
+spread, or programs may have cached a DNS answer from before a fault.  `plan_for` applies all three.
+
+A bundled campaign gets `deadline_s` earlier, in `Fitting`.  A user's campaign gets it here, unless the campaign sets
+its own deadline.  So a plan's deadline may be shorter than the subject's on purpose, and a replay must keep it.  To
+tell the cases apart, each plan records the subject's value in `subject_deadline_ns`.  A replay waits longer only if the
+subject file has been raised above that value since.
 """
 
 from __future__ import annotations
@@ -20,63 +24,71 @@ from harness.subjects.subject import Subject
 
 MEGABYTE = 1_000_000
 SECONDS_PER_MEGABYTE = 4
-"""A node that gets one frame of 64 KB in each round of 200 ms keeps this pace."""
+"""The extra time per megabyte written.  A node that gets one 64 KB frame every 200 ms keeps this pace."""
+ADDRESS_CACHED_S = 30
+"""How long a program may cache a DNS answer.  This is the default of the JVM, which ignores a record's time to live."""
+FAILURE_CACHED_S = 10
+"""How long a program may cache a failed lookup, also by the JVM's default."""
+DEADLINE_NS_MAX = int(DEADLINE_S.le or 0) * SECOND
 
 
 def with_time_for_backlog(plan: Plan) -> Plan:
-    """Give a bundled campaign's large values the time to spread.  A computed deadline has that time already."""
-    written = sum(len(op.value) for op in plan.operations if isinstance(op.value, str))
-    more_s = written // MEGABYTE * SECONDS_PER_MEGABYTE
-    if not more_s or plan.deadline.rounds:
+    """Return the plan with more time for large values to spread.
+
+    A deadline that was computed in gossip rounds already includes that time.
+    """
+    bytes_written = sum(len(op.value) for op in plan.operations if isinstance(op.value, str))
+    extra_s = bytes_written // MEGABYTE * SECONDS_PER_MEGABYTE
+    if not extra_s or plan.deadline.rounds:
         return plan
-    longer = with_deadline(plan, planned_deadline_ns(plan) + more_s * SECOND)
-    note = f"{more_s} s more to converge, because the load writes {written / MEGABYTE:.1f} MB"
+    longer = with_deadline(plan, planned_deadline_ns(plan) + extra_s * SECOND)
+    note = f"{extra_s} s more to converge, because the load writes {bytes_written / MEGABYTE:.1f} MB"
     return replace(longer, subject_deadline_ns=plan.subject_deadline_ns, fitted=(*plan.fitted, note))
 
 
 def with_subjects_deadline(plan: Plan, subject: Subject) -> Plan:
-    """Return the new plan with the subject's deadline noted, and in force if the campaign has set none."""
+    """Record the subject's `deadline_s` in a new plan, and apply it if the campaign has set no deadline."""
     if subject.file is None:
         return plan
-    asked_ns = subject_deadline_ns(subject)
-    if not plan.cluster.deadline_ns and asked_ns > planned_deadline_ns(plan):
-        return with_deadline(plan, asked_ns)
-    return replace(plan, subject_deadline_ns=asked_ns)
+    deadline_ns = subject_deadline_ns(subject)
+    if not plan.cluster.deadline_ns and deadline_ns > planned_deadline_ns(plan):
+        return with_deadline(plan, deadline_ns)
+    return replace(plan, subject_deadline_ns=deadline_ns)
 
 
-def with_deadline(plan: Plan, asked_ns: int) -> Plan:
-    """Return the plan with a longer deadline that the subject file asks for."""
-    cluster = replace(plan.cluster, deadline_ns=asked_ns)
+def with_deadline(plan: Plan, deadline_ns: int) -> Plan:
+    """Return the plan with its deadline raised to `deadline_ns`, which is also recorded as the subject's deadline."""
+    cluster = replace(plan.cluster, deadline_ns=deadline_ns)
     deadline = observation_named(plan.adapter).deadline(cluster, plan.core, plan.operations)
-    if deadline.total_ns <= plan.deadline.total_ns:  # a computed deadline stays; that of a shrunk plan may be longer
+    # Never shorten the deadline.  A shrunk plan has fewer operations, so computing it again may give less time.
+    if deadline.total_ns <= plan.deadline.total_ns:
         deadline = plan.deadline
     quiet = plan.quiet and replace(plan.quiet, for_ns=max(plan.quiet.for_ns, deadline.total_ns))
-    return replace(plan, cluster=cluster, deadline=deadline, quiet=quiet, subject_deadline_ns=asked_ns)
+    return replace(plan, cluster=cluster, deadline=deadline, quiet=quiet, subject_deadline_ns=deadline_ns)
 
 
 def subject_deadline_ns(subject: Subject) -> int:
+    """Return the `deadline_s` of the subject file, in nanoseconds."""
     return int(subject.deadline_s * SECOND)
 
 
 def planned_deadline_ns(plan: Plan) -> int:
+    """Return the plan's deadline, without the extra time that a backend allows for real nodes."""
     return deadline_on(plan, Allowance()).total_ns
 
 
-DEADLINE_NS_MAX = int(DEADLINE_S.le or 0) * SECOND
-ADDRESS_CACHED_S, FAILURE_CACHED_S = 30, 10
-"""The defaults of the JVM, which ignores the time to live of a record."""
-
-
 def with_time_for_caches(plan: Plan) -> Plan:
-    more_s = max((_cached_s(planned.fault) for planned in plan.faults), default=0)
-    if not more_s:
+    """Return the plan with more time to recover, if it has faults whose effects a DNS cache can prolong."""
+    extra_s = max((_cached_s(planned.fault) for planned in plan.faults), default=0)
+    if not extra_s:
         return plan
-    longer = with_deadline(plan, min(planned_deadline_ns(plan) + more_s * SECOND, DEADLINE_NS_MAX))
-    note = f"{more_s} s more to recover, because programs may cache an answer of DNS for so long"
+    longer = with_deadline(plan, min(planned_deadline_ns(plan) + extra_s * SECOND, DEADLINE_NS_MAX))
+    note = f"{extra_s} s more to recover, because programs may cache an answer of DNS for so long"
     return replace(longer, subject_deadline_ns=plan.subject_deadline_ns, fitted=(*plan.fitted, note))
 
 
 def _cached_s(fault: BaseFault) -> int:
+    """Return for how long a cached DNS answer can prolong this fault, or 0."""
     if isinstance(fault, NewAddress):
         return ADDRESS_CACHED_S
     return FAILURE_CACHED_S if isinstance(fault, Dns) else 0

@@ -1,4 +1,9 @@
-"""Lets each run of a subject that offers `decisions` ask for them, in bundled campaigns and in a user's."""
+"""Makes a run poll the nodes for their decisions, if the subject offers `decisions`.
+
+A consensus system decides one value at each *height*, a position in its log or chain.  The checker `decisions` compares
+what the nodes report, and finds a *fork*: two different values at one height.  `plan_for` applies this step to every
+plan, also to that of a user's campaign.
+"""
 
 from __future__ import annotations
 
@@ -11,30 +16,34 @@ from harness.plan.plan import Plan
 from harness.subjects.decisions import OFFER
 from harness.subjects.subject import Subject, previous_of
 
-EVERY_NS = 250 * MILLISECOND
-THROUGH_CLIENTS_EVERY_NS = SECOND
-"""A server's client may need a request for each height."""
-QUESTIONS_MAX = 100
-"""Each answer has all heights so far.  So a long load asks more seldom, or its cost would grow with the square."""
+POLL_INTERVAL_NS = 250 * MILLISECOND
+"""The default interval between two polls."""
+SERVER_POLL_INTERVAL_NS = SECOND
+"""The interval for a server, whose client may need one request for each height."""
+POLLS_MAX = 100
+"""The most polls in a run.  Each answer lists all heights so far, so the cost would otherwise grow quadratically."""
 
 
 def with_decisions(plan: Plan, subject: Subject) -> Plan:
-    """Add the questions and their checker.  A second call adds only a checker that is missing."""
+    """Return the plan with a poll interval and the checker.  Whichever of them the plan already has is kept."""
     if OFFER not in subject.offers:
         return plan
-    if reason := _why_not(plan, subject):
-        return replace(plan, fitted=tuple(dict.fromkeys((*plan.fitted, f"no decisions are compared: {reason}"))))
+    if reason := _why_not_compared(plan, subject):
+        notes = (*plan.fitted, f"no decisions are compared: {reason}")
+        return replace(plan, fitted=tuple(dict.fromkeys(notes)))
     checks = plan.checks
     if not any(check.name == NAME for check in checks):
         checks = (CheckEntry(NAME), *checks)
     is_server = subject.kind.has_adapter and not subject.kind.in_python
-    every_ns = max(THROUGH_CLIENTS_EVERY_NS if is_server else EVERY_NS, plan.load_ns // QUESTIONS_MAX)
+    shortest_ns = SERVER_POLL_INTERVAL_NS if is_server else POLL_INTERVAL_NS
+    every_ns = max(shortest_ns, plan.load_ns // POLLS_MAX)
     return replace(plan, checks=checks, decisions_every_ns=plan.decisions_every_ns or every_ns)
 
 
-def _why_not(plan: Plan, subject: Subject) -> str:
-    is_named = any(check.name == NAME for check in plan.checks)
-    if plan.expect.anomalies and FORK not in plan.expect.allowed and not is_named:
+def _why_not_compared(plan: Plan, subject: Subject) -> str:
+    """Return why this plan must not compare decisions, or ""."""
+    has_check = any(check.name == NAME for check in plan.checks)
+    if plan.expect.anomalies and FORK not in plan.expect.allowed and not has_check:
         return "the campaign expects other anomalies"
     if plan.cluster.start_as == "previous" and subject.previous and OFFER not in previous_of(subject).offers:
         return "the previous version does not offer them"

@@ -1,7 +1,11 @@
-"""Keeps a run within the promises of a protocol that is not ours, such as Maelstrom's.
+"""Keeps a run within the rules of a protocol that is not ours, such as Maelstrom's.
 
-The programs for such a protocol were written against its promises, so a run that breaks one finds no bug.  A backend's
-support rules out whole kinds of faults.  This module handles what a possible fault or a usual check does besides.
+A program for such a protocol relies on what the protocol promises, for example that the network never duplicates a
+message.  A run that breaks a promise may fail, but has found no bug.  The backend already rules out whole kinds of
+fault for such a subject.  This module handles the details: side effects of the faults that remain, the options of the
+checks, and the way in which a run ends.
+
+`plan_for` applies each function to every plan, and the plans of other subjects stay as they are.
 """
 
 from __future__ import annotations
@@ -20,18 +24,22 @@ from harness.subjects.maelstrom.workloads import NAMES
 from harness.subjects.subject import Subject
 
 QUIET_NS = 10 * SECOND
-"""Maelstrom sends nothing for so long before its final reads."""
+"""How long Maelstrom sends no requests before its final reads."""
 
 
 def within_promises(planned: PlannedFault, subject: Subject) -> PlannedFault:
-    """Return the fault without copies of late frames, if the subject may get no duplicates."""
+    """Return the fault without copies of delayed frames, if the subject must not get duplicates."""
     if isinstance(planned.fault, Link) and planned.fault.late and not subject.may_get("duplicate"):
         return replace(planned, fault=replace(planned.fault, late_copies=False))
     return planned
 
 
 def without_slow_disks(plan: Plan, subject: Subject) -> Plan:
-    """A subject without disks never syncs.  A schedule must not name a slow disk, as if the failure needed it."""
+    """Return the plan with disks of normal speed, if the subject has no disks.
+
+    Such a subject never syncs.  Without this step, the explanation of a failure could mention a slow disk that played
+    no part.
+    """
     if subject.kind.disks:
         return plan
     sync_ns_max = min(plan.cluster.disk_sync_ns_max, SYNC_NS_MAX)
@@ -39,14 +47,17 @@ def without_slow_disks(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_protocol_checks(plan: Plan, subject: Subject) -> Plan:
-    """Demand no fresh reads, and no use of links."""
+    """Allow stale reads and unused links, if the subject's protocol defines what a run may demand."""
     if not subject.kind.judged_by_protocol:
         return plan
     return with_services(with_stale_reads(plan, subject))
 
 
 def with_quiet_end(plan: Plan, subject: Subject) -> Plan:
-    """End the run as Maelstrom does, if it has final reads for this workload.  Repeated reads could repair a node."""
+    """End the run as Maelstrom does for workloads with final reads: with a quiet period, and then those reads.
+
+    The default is to poll the nodes until they converge, but such reads could repair a node and hide a bug.
+    """
     workload = NAMES.get(subject.maelstrom_workload)
     if workload is None or not workload.has_final_reads:
         return plan
@@ -55,6 +66,6 @@ def with_quiet_end(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_log_groups(plan: Plan) -> Plan:
-    """Let a request to a Maelstrom program name several logs, and a poll several offsets."""
+    """Let one request to a Maelstrom program name several logs, and let a poll start at drawn offsets."""
     logs = [entry.name for entry in plan.objects if entry.workload == WITH_COMMITS]
     return replace(plan, log_groups=groups_of(logs), varied_polls=bool(logs))

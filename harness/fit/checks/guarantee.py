@@ -1,6 +1,8 @@
-"""Says in words what the checkers demand of a subject.
+"""Describes in one sentence what the checkers demand of a subject.
 
-The `shows` of a bundled campaign was written for the reference mesh, and may promise more than another subject does.
+Each campaign has a sentence `shows`, which tells the user what a passed run has shown.  In a bundled campaign, that
+sentence was written for the reference mesh, and may promise more than another subject does.  So `Fitting` and the list
+of campaigns use `describe_guarantee` instead.  A sentence that the user wrote is never replaced.
 """
 
 from __future__ import annotations
@@ -15,18 +17,20 @@ from harness.subjects.subject import Subject
 
 
 def describe_guarantee(subject: Subject, types: Iterable[str]) -> str:
-    """Return a sentence about the subject's objects of these types."""
+    """Return the sentence "In SUBJECT, ...", with one clause for each distinct demand on these data types."""
     demands = dict.fromkeys(demand_on(type, subject) for type in types)
-    return f"In {subject.name}, {' and '.join(demands) or 'the nodes agree on their members'}."
+    clauses = " and ".join(demands) or "the nodes agree on their members"
+    return f"In {subject.name}, {clauses}."
 
 
 def has_users_sentence(campaign: Campaign) -> bool:
-    """Whether the user wrote the campaign's `shows`: no bundled campaign of that name has the same sentence."""
+    """Return whether the user wrote the campaign's `shows`: no bundled campaign of that name has the same one."""
     return campaign.shows not in _bundled_sentences(campaign.name)
 
 
 @cache
 def _bundled_sentences(name: str) -> tuple[str, ...]:
+    """Return `shows` and `fit.shows` of the bundled campaign `name`, or nothing if there is no such campaign."""
     path = (bundled() | large()).get(name)
     if path is None:
         return ()

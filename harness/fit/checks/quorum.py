@@ -1,4 +1,12 @@
-"""Fits campaigns to a subject whose file has `[quorum]`.  The checker `read_only` then judges each of its runs."""
+"""Adapts a run to a subject whose file has the table `[quorum]`.
+
+With that table, a subject claims to become read-only on a side of a partition that has no quorum.  It must notice the
+partition within `detect_s`, and take writes again within `recover_s` after the partition ends.  The checker `read_only`
+tests this in each run.
+
+`plan_for` calls the first three functions on the campaign, and `with_quorum` on the compiled plan.  None of them
+changes anything for a subject without the table.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +24,17 @@ from harness.plan.plan import Plan
 from harness.subjects.quorum import QuorumClaim
 from harness.subjects.subject import Subject
 
-FOR_MAJORITY = {"quorum": "majority-minority", "below-quorum": "halves"}
-"""The shapes whose sides have exactly a majority, and one node fewer."""
+MAJORITY_SHAPES = {"quorum": "majority-minority", "below-quorum": "halves"}
+"""For each partition shape that assumes a quorum of n - f, the matching shape for a majority quorum.
+
+The larger side has exactly a quorum in the first pair, and one node too few in the second.
+"""
 ROUNDS_TO_DETECT = 5
-"""The time to detect a partition has at least so many rounds of gossip."""
+"""The fewest gossip rounds that must fit into the time to detect a partition."""
 
 
-def with_sides_of(campaign: Campaign, subject: Subject) -> Campaign | None:
-    """Give the shapes `quorum` and `below-quorum` the subject's sizes.  Return None if they have them already."""
+def with_majority_partitions(campaign: Campaign, subject: Subject) -> Campaign | None:
+    """Return the campaign with its partition shapes sized for a majority quorum, or None if nothing changes."""
     if subject.quorum is None or subject.quorum.size != "majority":
         return None
     faults = tuple(map(_for_majority, campaign.faults))
@@ -31,20 +42,21 @@ def with_sides_of(campaign: Campaign, subject: Subject) -> Campaign | None:
 
 
 def _for_majority(spec: FaultSpec) -> FaultSpec:
-    if isinstance(spec, LinksSpec) and spec.shape in FOR_MAJORITY:
-        return replace(spec, shape=FOR_MAJORITY[spec.shape])
+    if isinstance(spec, LinksSpec) and spec.shape in MAJORITY_SHAPES:
+        return replace(spec, shape=MAJORITY_SHAPES[spec.shape])
     return spec
 
 
-def with_time_for_sides(campaign: Campaign, subject: Subject) -> Campaign | None:
-    """Lengthen a campaign that names the checker, if the subject needs more time than the specification gives.
+def with_time_for_quorum_changes(campaign: Campaign, subject: Subject) -> Campaign | None:
+    """Return a longer campaign if the subject needs more time than the defaults of `[quorum]`, or else None.
 
-    A side that has lost its leader may need both times to serve again.  So the last partition lasts that much longer.
+    This concerns only campaigns that name the checker.  A side that has lost its leader may need both `detect_s` and
+    `recover_s` to serve again.  So for a subject that elects a leader, the last partition lasts that much longer.
     """
-    claim, usual = subject.quorum, QuorumClaim()
+    claim, defaults = subject.quorum, QuorumClaim()
     if claim is None or not any(check.name == CHECK for check in campaign.checks):
         return None
-    factor = max(1.0, claim.detect_s / usual.detect_s, claim.recover_s / usual.recover_s)
+    factor = max(1.0, claim.detect_s / defaults.detect_s, claim.recover_s / defaults.recover_s)
     if factor == 1 and not subject.elects:
         return None
     longer = replace(stretched(campaign, factor), workloads=campaign.workloads)
@@ -53,10 +65,10 @@ def with_time_for_sides(campaign: Campaign, subject: Subject) -> Campaign | None
 
 
 def with_gossip_to_all(campaign: Campaign, subject: Subject) -> Campaign:
-    """Let each node hear each peer several times within the time to detect.
+    """Return the campaign in which each node hears from each peer several times within `detect_s`.
 
-    In the specification, gossip is the only sign of life.  With a small fanout or rare rounds, our own configuration
-    would cause false alarms.
+    In the mesh's specification, gossip is the only sign of life.  With a small fanout or rare rounds, a correct node
+    would suspect a partition, and the false alarm would be the fault of our configuration.
     """
     if subject.quorum is None or not subject.kind.contract:
         return campaign
@@ -67,11 +79,14 @@ def with_gossip_to_all(campaign: Campaign, subject: Subject) -> Campaign:
 
 
 def with_quorum(plan: Plan, subject: Subject) -> Plan:
-    """Add the checker, or fill in the options that its campaign leaves out.  The deadline has the time to recover."""
+    """Return the plan with the checker `read_only`, and with a deadline of at least `recover_s`.
+
+    The checker's options come from the subject file, unless the campaign sets them.
+    """
     if subject.quorum is None:
         return plan
-    written = next((check.options for check in plan.checks if check.name == CHECK), {})
-    options = asdict(subject.quorum) | {"elects": subject.elects} | written
+    campaign_options = next((check.options for check in plan.checks if check.name == CHECK), {})
+    options = asdict(subject.quorum) | {"elects": subject.elects} | campaign_options
     others = (check for check in plan.checks if check.name != CHECK)
     plan = replace(plan, checks=(*others, CheckEntry(CHECK, options)))
     recover_ns = int(subject.quorum.recover_s * SECOND)

@@ -1,7 +1,8 @@
-"""Takes out of a bundled campaign what the subject file gives up with the key `unclaimed`.
+"""Removes from a bundled campaign what would test a claim that the subject gives up.
 
-What goes follows from the evidence of the claim: its kinds of faults, or the campaigns that exist only for it.
-A user's campaign stays as it is written.
+Some claims hold by default, and a subject file can opt out of them, as in `unclaimed = ["skew"]`.  Each claim lists the
+kinds of fault and the campaigns that exist to test it (`Claim.needs`).  For a claim that is given up, `plan_for` drops
+such a fault if it is optional, and marks the plan as unsuited otherwise.  A user's campaign stays as it is written.
 """
 
 from __future__ import annotations
@@ -17,16 +18,21 @@ from harness.subjects.subject import Subject, not_claimed
 
 
 def is_unclaimed(capability: str, subject: Subject) -> bool:
-    return any(_rules_out(claim, capability) for claim in given_up_claims(subject))
+    """Return whether this capability of a backend, such as "skew", tests a claim that the subject gives up."""
+    return any(_is_tested_by(claim, capability) for claim in given_up_claims(subject))
 
 
 def without_unclaimed(plan: Plan, subject: Subject) -> Plan:
-    """Leave out the faults of such claims.  The plan is unsuited if one of them is its point."""
+    """Return the plan without the optional faults that test such claims.
+
+    The plan is marked as unsuited if a required fault, or the whole campaign, tests one.
+    """
     faults, notes = [], []
-    unsuited = plan.unsuited or _against_campaign(plan.campaign, subject)
+    unsuited = plan.unsuited or _why_campaign_is_unclaimed(plan.campaign, subject)
     for planned in plan.faults:
-        reason = _against_fault(planned, subject)
-        if not reason or isinstance(planned.fault, ReactiveFault):  # its own fitting chooses what it may do
+        reason = _why_fault_is_unclaimed(planned, subject)
+        # A reactive fault, such as an ambush, stays.  A later step limits the faults that it may inject.
+        if not reason or isinstance(planned.fault, ReactiveFault):
             faults.append(planned)
         elif planned.required:
             faults.append(planned)
@@ -37,24 +43,29 @@ def without_unclaimed(plan: Plan, subject: Subject) -> Plan:
 
 
 def unclaimed_obstacles(plan: Plan, subject: Subject) -> list[str]:
-    """Return the reasons against a stored plan of a bundled campaign, which may be older than the key."""
-    reasons = [_against_campaign(plan.campaign, subject), *(_against_fault(fault, subject) for fault in plan.faults)]
+    """Return why a stored plan of a bundled campaign must not run: it tests claims that the subject now gives up."""
+    reasons = [
+        _why_campaign_is_unclaimed(plan.campaign, subject),
+        *(_why_fault_is_unclaimed(fault, subject) for fault in plan.faults),
+    ]
     return sorted(set(filter(None, reasons)))
 
 
-def _against_campaign(name: str, subject: Subject) -> str:
+def _why_campaign_is_unclaimed(name: str, subject: Subject) -> str:
+    """Return a reason if the campaign `name` exists to test a claim that is given up, or ""."""
     for claim in given_up_claims(subject):
         if name in claim.needs.campaigns:
             return not_claimed(subject, claim.name)
     return ""
 
 
-def _against_fault(planned: PlannedFault, subject: Subject) -> str:
+def _why_fault_is_unclaimed(planned: PlannedFault, subject: Subject) -> str:
+    """Return a reason if the fault tests a claim that is given up, or ""."""
     for claim in given_up_claims(subject):
-        if any(_rules_out(claim, capability) for capability in planned.fault.needs()):
+        if any(_is_tested_by(claim, capability) for capability in planned.fault.needs()):
             return not_claimed(subject, claim.name)
     return ""
 
 
-def _rules_out(claim: Claim, capability: str) -> bool:
+def _is_tested_by(claim: Claim, capability: str) -> bool:
     return kind_named(capability) in claim.needs.faults

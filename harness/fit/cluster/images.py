@@ -1,4 +1,11 @@
-"""Decides how a simulated subject uses its images: whether a server runs in one, and whether a project starts warm."""
+"""Decides how a subject in the simulator uses its container images.
+
+`plan_for` calls `with_images` for each simulated subject that does not run in our Python process.  There are two cases:
+
+- A compose project usually *starts warm*: from the files that an earlier start has created, which saves time.  A few
+  runs start cold.
+- A server with an adapter runs inside its image, if each of its nodes has one.
+"""
 
 from __future__ import annotations
 
@@ -16,21 +23,25 @@ from harness.support.errors import HostError
 from harness.support.output import say
 
 COLD_SHARE = 1 / 8
-"""So many runs of a project still make their own files, because a bug may lie in the first start."""
+"""The share of a compose project's runs that start cold, because the first start may have bugs of its own."""
 
 
 def with_images(plan: Plan, subject: Subject) -> Plan:
-    """A server whose image is not here runs this machine's programs, as it does on `local`."""
+    """Return the plan with `starts_warm` or `in_images` set in its `scheduling`.
+
+    This unpacks a server's images.  If an image is not available, the server runs this machine's programs instead, as
+    it does on the backend `local`, and the user gets a warning.
+    """
     assert plan.scheduling is not None
     if subject.compose_project is not None:
         starts_warm = stream(plan.seed, "warm start", plan.campaign).random() >= COLD_SHARE
         return replace(plan, scheduling=replace(plan.scheduling, starts_warm=starts_warm))
-    names = [subject.on_node(node).image for node in range(plan.cluster.nodes)]
-    if not subject.kind.has_adapter or not all(names):
+    images = [subject.on_node(node).image for node in range(plan.cluster.nodes)]
+    if not subject.kind.has_adapter or not all(images):
         return plan
     try:
-        for name in names:
-            unpacked(name)
+        for image in images:
+            unpacked(image)
     except HostError as error:
         note = f"this machine's programs run in place of the image: {error}"
         _warn_once(note)
@@ -40,6 +51,6 @@ def with_images(plan: Plan, subject: Subject) -> Plan:
 
 @cache
 def _warn_once(note: str) -> None:
-    """The verdict is then about another build than the user has named.  A sweep's workers stay silent."""
+    """Warn that the verdict is about another build than the user has named.  A sweep's workers stay silent."""
     if parent_process() is None:
         say(f"warning: {note}", file=sys.stderr)

@@ -1,7 +1,12 @@
-"""Fits the times of a campaign to the subject's round: the time in which it replaces a leader, or spreads a write.
+"""Scales the times of a campaign to the speed of the subject.
 
-Under a latency of SLOW_MS or more, an adapter gets more clients and a longer timeout, because its nodes may have to
-ask another node for each request.
+A *round* is the time in which a subject replaces a leader, or spreads a write.  Each campaign was written for the round
+in its `fit.round_s`.  For a subject whose round is three times as long, a partition must also last three times as long,
+or it would end before any election.  `time_factor` computes that factor, and `stretched` applies it.
+
+The other functions make room for slow restarts of real nodes, which a sweep measures, and for a slow network.
+`Fitting` and `plan_for` call them before a campaign is compiled.  A *swarm* is a campaign whose faults differ from seed
+to seed.
 """
 
 from __future__ import annotations
@@ -21,19 +26,22 @@ from harness.plan.custom import workload_named
 
 S = TypeVar("S", bound=Struct)
 LONG_S = 60.0
-"""A longer load has faults that outlast any round."""
-LISTED_SHARE = 0.33
+"""The longest load that is stretched, and the limit for slow restarts.  Longer loads have long faults already."""
+PARTIAL_FAULTS_SHARE = 0.33
+"""About how much of its nominal load a run of the campaign `partial-faults` uses."""
 RESTARTS_SHARE = 0.25
-"""The share of a load that restarts may take."""
+"""The largest share of a load that restarts may take."""
 SLOW_MS = 50.0
+"""The one-way latency from which a network counts as slow."""
 CROSSINGS = 4
-"""A call to another node crosses the network so often: twice to connect, and twice for request and answer."""
+"""How often a call to another node crosses the network: twice to connect, and twice for request and answer."""
 CLIENTS_MAX = 50
 FAULT_TIMES = ("start_s", "duration_s", "every_s", "jitter_s", "round_s", "scene_s")
+"""The fields of a fault that scale with the round."""
 
 
 def time_factor(campaign: Campaign, round_s: float) -> float:
-    """Return how much longer the campaign's times must be.  Only a swarm also gets shorter ones."""
+    """Return the factor for the campaign's times, for a subject with this round.  Only a swarm gets one below 1."""
     factor = round_s / campaign.fit.round_s
     if campaign.is_swarm:
         return factor
@@ -43,20 +51,20 @@ def time_factor(campaign: Campaign, round_s: float) -> float:
 
 
 def expected_load_s(campaign: Campaign) -> float:
-    """Return about how long the load of a run lasts.  A run of listed cases ends after the last of them."""
-    return campaign.load_s * LISTED_SHARE if campaign.walks_list else campaign.load_s
+    """Return about how long the load of a run lasts.  A run of `partial-faults` ends after its last case."""
+    return campaign.load_s * PARTIAL_FAULTS_SHARE if campaign.walks_list else campaign.load_s
 
 
 def slower_round_s(campaign: Campaign, round_s: float) -> float:
-    """Return the subject's round with which the campaign would take twice as long as it does with `round_s`."""
+    """Return the round at which the campaign would take twice as long as it does with `round_s`."""
     return min(2 * campaign.fit.round_s * time_factor(campaign, round_s), limits.ROUND_S.le or round_s)
 
 
-def for_restarts(campaign: Campaign, round_s: float, restart_s: float) -> Campaign | None:
-    """Slow down a swarm that is fitted to `round_s`, if a restart takes longer than a round.  Otherwise return None.
+def slowed_for_restarts(campaign: Campaign, round_s: float, restart_s: float) -> Campaign | None:
+    """Return a slower swarm if a restart takes longer than `round_s`, to which the swarm is fitted.  Else None.
 
-    Under faster kills, a slow server would never get up.  Clients keep their rates, because more operations do not
-    make a run on real nodes longer.
+    If the kills came faster than the restarts, a slow server would never come up.  The clients keep their rates,
+    because more operations do not make a run on real nodes longer.
     """
     if campaign.swarm is None and not campaign.walks_list:
         return None
@@ -69,10 +77,10 @@ def for_restarts(campaign: Campaign, round_s: float, restart_s: float) -> Campai
 
 
 def with_load_beyond_restarts(campaign: Campaign, restart_s: float) -> Campaign | None:
-    """Lengthen a bundled campaign that demands a share of successes, if real restarts would take most of its load.
+    """Return the campaign with a longer load if restarts would take too much of it, or else None.
 
-    Each killed node counts, because nodes that start together share the processors.  The faults keep their times.
-    Return None if the load is long enough.
+    This concerns only bundled campaigns that demand a share of successful requests.  The restart of each killed node
+    counts, because nodes that start together share the CPUs.  The faults keep their times.
     """
     demands_share = any(check.name == availability.NAME and check.options for check in campaign.checks)
     kills = [spec for spec in campaign.faults if isinstance(spec, KillSpec)]
@@ -84,9 +92,10 @@ def with_load_beyond_restarts(campaign: Campaign, restart_s: float) -> Campaign 
 
 
 def for_remote_calls(campaign: Campaign) -> Campaign:
-    """Give a campaign with a slow network the clients and the timeout for nodes that ask another node each time.
+    """Return the campaign with more clients and a longer timeout, if its network is slow.
 
-    A service with a remote store does so.  With the few clients of a mesh, most of its load would never begin.
+    A node may call another node for each request, as a service with a remote store does.  Each request then takes
+    several network delays, and the few clients that suffice for a mesh could not send most of the load.
     """
     network = campaign.network
     between_regions_ms = [link.latency_ms + link.jitter_ms for link in network.between]
@@ -96,34 +105,34 @@ def for_remote_calls(campaign: Campaign) -> Campaign:
     request_ms = CROSSINGS * one_way_ms
     workloads = []
     for spec in campaign.workloads:
-        needed = min(ceil(spec.rate * request_ms / 1000), CLIENTS_MAX)
-        takes_turns = workload_named(spec.type).turn is not None  # more clients would only wait for the lock
-        if needed > (spec.clients or campaign.cluster.nodes) and not takes_turns:
-            spec = replace(spec, clients=needed)
+        clients_needed = min(ceil(spec.rate * request_ms / 1000), CLIENTS_MAX)
+        is_lock = workload_named(spec.type).turn is not None  # more clients would only wait for the lock
+        if clients_needed > (spec.clients or campaign.cluster.nodes) and not is_lock:
+            spec = replace(spec, clients=clients_needed)
         workloads.append(spec)
     timeout_ms = min(campaign.load.operation_timeout_ms + request_ms, limits.OPERATION_TIMEOUT_MS.le or 0)
     return replace(campaign, workloads=tuple(workloads), load=replace(campaign.load, operation_timeout_ms=timeout_ms))
 
 
 def stretched(campaign: Campaign, factor: float) -> Campaign:
-    """Return the campaign with the same faults and as many operations, in `factor` times the time."""
+    """Return the campaign with the same faults and the same number of operations, in `factor` times the time."""
     load = _scaled(replace(campaign.load, duration_s=campaign.load_s), factor, "duration_s", "quiet_s")
     timeout_ms = min(load.operation_timeout_ms * max(1.0, factor), limits.OPERATION_TIMEOUT_MS.le or 0)
     return replace(
         campaign,
         load=replace(load, operation_timeout_ms=timeout_ms),
         workloads=tuple(_scaled(spec, 1 / factor, "rate") for spec in campaign.workloads),
-        faults=tuple(at_other_times(spec, factor) for spec in campaign.faults),
+        faults=tuple(with_scaled_times(spec, factor) for spec in campaign.faults),
         swarm=campaign.swarm and _scaled(campaign.swarm, factor, "start_s", "gap_s", "length_s", "calm_s"),
     )
 
 
-def at_other_times(spec: FaultSpec, factor: float) -> FaultSpec:
-    """Return the table of a fault with all its times multiplied by `factor`."""
+def with_scaled_times(spec: FaultSpec, factor: float) -> FaultSpec:
+    """Return the fault with all its times multiplied by `factor`."""
     return _scaled(spec, factor, *FAULT_TIMES)
 
 
 def _scaled(table: S, factor: float, *names: str) -> S:
-    """Return the table with those of the named fields that are set multiplied by `factor`."""
+    """Return `table` with the named fields multiplied by `factor`.  Fields that are missing or unset are skipped."""
     fields: dict[str, Any] = {name: getattr(table, name) * factor for name in names if getattr(table, name, None)}
     return replace(table, **fields)

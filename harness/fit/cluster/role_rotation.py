@@ -1,7 +1,12 @@
-"""Fits a campaign that is only for "roles": each seed keeps another role away, such as the database of a service.
+"""Takes one whole role away in each run, such as the database of a service, and another role with the next seed.
 
-A dead node refuses connections at once, and a partition lets them time out.  Programs count their tries differently in
-the two cases, so the seeds first kill each role, and then cut each one off.
+A *role* is a group of nodes that run the same program.  `onto_roles` uses this module for the campaigns with `fit.only
+= "roles"`, whose kills are placeholders for the outage.
+
+A dead node refuses connections at once, while a partition lets them time out.  Programs count their retries differently
+in the two cases.  So consecutive seeds first kill each role, and then partition each role off:
+
+    seed 0: kill db     seed 1: kill web     seed 2: partition db     seed 3: partition web
 """
 
 from __future__ import annotations
@@ -19,24 +24,28 @@ from harness.plan.campaign import Campaign
 
 
 def rotates_roles(campaign: Campaign) -> bool:
+    """Return whether the campaign takes another role away with each seed."""
     return campaign.fit.only == "roles"
 
 
-def turns_of(roles: Sequence[Role]) -> list[tuple[Role, str]]:
-    """Return each role with the word of a fault that keeps it away.  The roles that others probably call come first."""
+def rotation_order(roles: Sequence[Role]) -> list[tuple[Role, str]]:
+    """Return all allowed pairs of a role and "kill" or "partition", in the order in which the seeds use them.
+
+    The roles that others probably depend on come first: those that are no workers, take no load, and have few nodes.
+    """
     ordered = sorted(roles, key=lambda role: (bool(role.workers), role.load, len(role.nodes)))
-    return [(role, word) for word in ("kill", "partition") for role in ordered if role.allows(word)]
+    return [(role, fault_name) for fault_name in ("kill", "partition") for role in ordered if role.allows(fault_name)]
 
 
 def with_role_away(campaign: Campaign, roles: Sequence[Role], seed: int) -> Campaign:
-    """Put the kills of the campaign on all nodes of the seed's role."""
-    turns = turns_of(roles)
-    role, word = turns[seed % len(turns)]
+    """Return the campaign with each kill replaced by this seed's outage, which hits all nodes of one role."""
+    outages = rotation_order(roles)
+    role, fault_name = outages[seed % len(outages)]
 
     def on_role(spec: FaultSpec) -> FaultSpec:
         if not isinstance(spec, KillSpec):
             return spec
-        if word == "kill":
+        if fault_name == "kill":
             return replace(spec, role=role.name, nodes=None, pick=None)
         timing = {name: getattr(spec, name) for name in BaseSpec.__struct_fields__}
         return replace(CutSpec(role=role.name, **timing), required=False)  # the load may never reach this role

@@ -1,7 +1,13 @@
-"""Moves a bundled campaign, which was written for equal nodes, onto the fixed cluster of a subject with roles.
+"""Moves a campaign that was written for identical nodes onto the cluster that the subject file fixes.
 
-A fault keeps its share: one node stays one node, a majority stays a majority, and all stay all.  The seed draws the
-role that it hits.  A fault that finds no nodes or links is left out, and a campaign that so loses its point is skipped.
+A *role* is a group of nodes that run the same program, such as "1 redis node and 3 worker nodes".  The subject file can
+limit the faults that each role gets.  The first role is special: the leader, if there is one, is among its nodes.
+`plan_for` calls `onto_roles` after `Fitting`, and before it compiles the campaign.
+
+A fault on nodes keeps its proportion within a role that the seed draws.  A minority stays a minority, and a majority
+stays a majority: a kill of 3 out of 5 nodes becomes a kill of 2 out of 3.  A fault on all nodes hits all nodes that
+allow it.  A fault that finds no nodes or links is dropped.  If the campaign thereby loses its purpose, `Unfit` is
+raised, and the campaign is skipped.
 """
 
 from __future__ import annotations
@@ -20,21 +26,22 @@ from faults.kinds.kind import FaultError, LinksSpec, NodesSpec
 from faults.roles import POWER_LOSS, Role, exposed, loaded, size_of, word_for
 from faults.schedule import compile_faults
 from faults.streams import stream
-from harness.fit.cluster.role_rotation import rotates_roles, turns_of, with_role_away
+from harness.fit.cluster.role_rotation import rotates_roles, rotation_order, with_role_away
 from harness.plan.campaign import Campaign, WorkloadSpec
 from harness.plan.compiler import judges_latency
 from harness.plan.limits import SECOND
+from harness.plan.plan import Plan
 
 GAP_S = 0.25
-"""A shorter time between two faults lets no client through."""
+"""The shortest pause between two faults in which a client can get a request through."""
 
 
 class Unfit(Exception):
-    """The campaign has no meaning on this cluster.  The message says why."""
+    """The campaign makes no sense on this cluster.  The message says why."""
 
 
-def in_words(roles: Sequence[Role]) -> str:
-    """Return for example "1 redis node and 3 worker nodes"."""
+def describe_roles(roles: Sequence[Role]) -> str:
+    """Return the cluster in words, for example "1 redis node and 3 worker nodes"."""
     parts = []
     for role in roles:
         noun = "nodes" if len(role.nodes) > 1 else "node"
@@ -44,72 +51,89 @@ def in_words(roles: Sequence[Role]) -> str:
     return " and ".join(parts)
 
 
+def nodes_by_role(plan: Plan) -> list[tuple[int, ...]]:
+    """Return the nodes of each role.  In a plan without roles, all nodes form one group."""
+    return [role.nodes for role in plan.roles] or [tuple(range(plan.cluster.nodes))]
+
+
 def onto_roles(campaign: Campaign, roles: Sequence[Role], seed: int) -> tuple[Campaign, list[str]]:
-    """Return the campaign for the roles' nodes, and a note for each fault that is left out.  Raises Unfit."""
-    written, size = campaign.cluster.nodes, size_of(roles)
+    """Return the campaign on the nodes of `roles`, and notes on the faults that were changed or dropped.
+
+    Raises Unfit.  A campaign that names roles itself was written for this cluster, and stays as it is.
+    """
+    old_size, new_size = campaign.cluster.nodes, size_of(roles)
     names_roles = any(getattr(table, "role", "") for table in (*campaign.faults, campaign.swarm))
-    is_same_cluster = size == written and len(roles) == 1 and roles[0].faults is None
+    is_same_cluster = new_size == old_size and len(roles) == 1 and roles[0].faults is None
     if names_roles or is_same_cluster:
         return campaign, []
     names_nodes = campaign.cluster.regions or campaign.cluster.seeds or campaign.core
-    if (names_nodes and written != size) or campaign.expect.anomalies:
-        raise Unfit(f"it needs {written} equal nodes")
-    if rotates_roles(campaign) and turns_of(roles):
+    if (names_nodes and old_size != new_size) or campaign.expect.anomalies:
+        raise Unfit(f"it needs {old_size} equal nodes")
+    if rotates_roles(campaign) and rotation_order(roles):
         moved = _MovedFaults(list(with_role_away(campaign, roles, seed).faults), lost=[], notes=[])
     else:
-        moved = _moved_faults(campaign, roles, seed)
+        moved = _move_faults(campaign, roles, seed)
     if campaign.swarm is None:
-        _require_its_point(moved)
-    elif not campaign.swarm.possible_kinds(size, roles):
+        _check_purpose_is_kept(moved)
+    elif not campaign.swarm.possible_kinds(new_size, roles):
         raise Unfit("no fault of its swarm may hit them")
-    if len(roles[0].nodes) < 3 and size > 1 and _leave_no_gap(moved.faults, campaign.load_s):
+    if len(roles[0].nodes) < 3 and new_size > 1 and _leaves_no_gap(moved.faults, campaign.load_s):
         raise Unfit("its faults leave no gap, so it needs a majority of the first role that serves meanwhile")
-    takers = loaded(roles, range(size))
-    usual_clients = None if judges_latency(campaign.checks) else written  # a fixed number would rule out spare clients
+    load_nodes = loaded(roles, range(new_size))
+    # A run that measures latency adds clients as it needs them, which a fixed number would prevent.
+    default_clients = None if judges_latency(campaign.checks) else old_size
     fitted = replace(
         campaign,
-        cluster=replace(campaign.cluster, nodes=size, faulty=None, fanout=None),
+        cluster=replace(campaign.cluster, nodes=new_size, faulty=None, fanout=None),
         load=replace(campaign.load, duration_s=campaign.load_s),
-        workloads=tuple(_moved_workload(spec, usual_clients, takers) for spec in campaign.workloads),
+        workloads=tuple(_move_workload(spec, default_clients, load_nodes) for spec in campaign.workloads),
         faults=tuple(moved.faults),
     )
     return fitted, [*moved.notes, *(f"no {reason}" for _, reason in moved.lost)]
 
 
 class _MovedFaults(NamedTuple):
+    """The result of moving a campaign's faults."""
+
     faults: list[FaultSpec]
     lost: list[tuple[FaultSpec, str]]
     """The faults that find no nodes or links, each with the reason."""
     notes: list[str]
 
 
-def _moved_faults(campaign: Campaign, roles: Sequence[Role], seed: int) -> _MovedFaults:
-    written, size = campaign.cluster.nodes, size_of(roles)
+def _move_faults(campaign: Campaign, roles: Sequence[Role], seed: int) -> _MovedFaults:
+    """Move each fault onto the roles, and collect those that cannot be moved.  Raises Unfit."""
+    old_size, new_size = campaign.cluster.nodes, size_of(roles)
     load_ns = int(campaign.load_s * SECOND)
     faults: list[FaultSpec] = []
     lost: list[tuple[FaultSpec, str]] = []
     notes: list[str] = []
     for spec in campaign.faults:
-        kill = _kill_for_power_loss(spec, written, roles)
+        kill = _kill_for_power_loss(spec, old_size, roles)
         if kill is not None and not exposed(roles, POWER_LOSS):
             notes.append("a kill instead of a power loss, which no role has in faults")
             faults.append(kill)
             continue
         try:
-            moved = _moved(spec, written, roles, seed)
-            # Only the compiler knows whether the fault goes together with the earlier ones.
-            compile_faults([*faults, moved], nodes=size, regions=("",) * size, seed=seed, load_ns=load_ns, roles=roles)
+            moved = _move_fault(spec, old_size, roles, seed)
+            # Only the compiler knows whether the fault conflicts with the earlier ones.  If so, it raises FaultError.
+            compile_faults(
+                [*faults, moved], nodes=new_size, regions=("",) * new_size, seed=seed, load_ns=load_ns, roles=roles
+            )
         except FaultError as error:
             lost.append((spec, f"{word_for(spec)}: {error.message}"))
         else:
             faults.append(moved)
-            if kill is not None:  # it comes second, because any delay gives the disks time to sync
+            if kill is not None:  # the power loss comes first, because any delay gives the disks time to sync
                 faults.append(kill)
     return _MovedFaults(faults, lost, notes)
 
 
-def _require_its_point(moved: _MovedFaults) -> None:
-    """Raise Unfit if no fault is left, or if a required kind is lost and no other required fault is left."""
+def _check_purpose_is_kept(moved: _MovedFaults) -> None:
+    """Raise Unfit if the dropped faults were the purpose of the campaign.
+
+    They were if no fault is left, or if a required kind of fault is gone and no other required fault is left.
+    """
     if not moved.lost:
         return
     lost_required = [(spec, reason) for spec, reason in moved.lost if spec.required]
@@ -121,24 +145,28 @@ def _require_its_point(moved: _MovedFaults) -> None:
         raise Unfit(reason)
 
 
-def _moved_workload(spec: WorkloadSpec, usual_clients: int | None, takers: Sequence[int]) -> WorkloadSpec:
-    """Put the clients on the nodes that take load.  They stay as many as the campaign's own cluster gave it."""
+def _move_workload(spec: WorkloadSpec, default_clients: int | None, load_nodes: Sequence[int]) -> WorkloadSpec:
+    """Return the workload with its clients on `load_nodes`, the nodes that take load.
+
+    A workload that names no nodes keeps the number of clients that it had on the campaign's own cluster.
+    """
     if not spec.nodes:
-        return replace(spec, clients=spec.clients or usual_clients)
-    nodes = {node if node in takers else takers[node % len(takers)] for node in spec.nodes}
+        return replace(spec, clients=spec.clients or default_clients)
+    nodes = {node if node in load_nodes else load_nodes[node % len(load_nodes)] for node in spec.nodes}
     return replace(spec, nodes=tuple(sorted(nodes)))
 
 
-def _kill_for_power_loss(spec: FaultSpec, written: int, roles: Sequence[Role]) -> KillSpec | None:
-    """When all nodes lose power, those without a disk die too, as workers do.  Return the kill that does this.
+def _kill_for_power_loss(spec: FaultSpec, old_size: int, roles: Sequence[Role]) -> KillSpec | None:
+    """If `spec` is a power loss of all nodes, return a kill of the nodes that allow only kills.  Else None.
 
-    A required power loss is the point of its campaign, and stays as it is.
+    When a whole cluster loses power, the nodes without a disk, such as workers, die too.  A required power loss is the
+    purpose of its campaign, and gets no such kill.
     """
     if not isinstance(spec, KillSpec) or word_for(spec) != POWER_LOSS or spec.required or spec.leader:
         return None
-    hit = len(spec.nodes) if spec.nodes else spec.pick or written
+    hit_count = len(spec.nodes) if spec.nodes else spec.pick or old_size
     without_disk = tuple(node for node in exposed(roles, "kill") if node not in exposed(roles, POWER_LOSS))
-    if hit < written or not without_disk:
+    if hit_count < old_size or not without_disk:
         return None
     return replace(spec, disk="keep", nodes=without_disk, pick=None)
 
@@ -148,82 +176,89 @@ def _stops_a_server(spec: FaultSpec) -> bool:
     return effects.stops or effects.cuts
 
 
-def _leave_no_gap(faults: Sequence[FaultSpec], load_s: float) -> bool:
-    """Whether required faults that can each stop a single server follow each other for half of the load."""
+def _leaves_no_gap(faults: Sequence[FaultSpec], load_s: float) -> bool:
+    """Return whether required faults that can stop a single server follow each other for half of the load."""
     spans = []
     for spec in faults:
         if spec.required and _stops_a_server(spec):
             for repeat in range(spec.times):
-                start = (spec.start_s or 0) + repeat * (spec.every_s or 0)
-                spans.append((start, start + spec.duration_s if spec.duration_s else load_s))
-    chain_start, chain_end = 0.0, -inf
-    for start, end in sorted(spans):
-        if start > chain_end + GAP_S:
-            chain_start, chain_end = start, end
+                start_s = (spec.start_s or 0) + repeat * (spec.every_s or 0)
+                spans.append((start_s, start_s + spec.duration_s if spec.duration_s else load_s))
+    # A chain is a series of spans with at most GAP_S between them.
+    chain_start_s, chain_end_s = 0.0, -inf
+    for start_s, end_s in sorted(spans):
+        if start_s > chain_end_s + GAP_S:
+            chain_start_s, chain_end_s = start_s, end_s
             continue
-        chain_end = max(chain_end, end)
-        if chain_end - chain_start >= load_s / 2:
+        chain_end_s = max(chain_end_s, end_s)
+        if chain_end_s - chain_start_s >= load_s / 2:
             return True
     return False
 
 
-def _moved(spec: FaultSpec, written: int, roles: Sequence[Role], seed: int) -> FaultSpec:
-    """Raises FaultError."""
-    size, word = size_of(roles), word_for(spec)
+def _move_fault(spec: FaultSpec, old_size: int, roles: Sequence[Role], seed: int) -> FaultSpec:
+    """Return the fault on the nodes or links of `roles`.  Raises FaultError if it finds none, or Unfit."""
+    new_size, fault_name = size_of(roles), word_for(spec)
     if spec.after is not None:
-        spec = replace(spec, after=replace(spec.after, node=spec.after.node % size))
+        spec = replace(spec, after=replace(spec.after, node=spec.after.node % new_size))
     if not isinstance(spec, NodesSpec | LinksSpec):
         return spec
-    if not exposed(roles, word):
-        raise FaultError("", f'no role has "{word}" in faults')
+    if not exposed(roles, fault_name):
+        raise FaultError("", f'no role has "{fault_name}" in faults')
     if isinstance(spec, NodesSpec):
-        return _on_nodes(spec, written, roles, stream(seed, "roles", word, str(spec.nodes)))
-    if size == 1:
+        return _move_node_fault(spec, old_size, roles, stream(seed, "roles", fault_name, str(spec.nodes)))
+    if new_size == 1:
         raise FaultError("", "a single node has no links")
-    if spec.groups is not None:
-        groups = [tuple(node for node in group if node < size) for group in spec.groups]
+    if spec.groups is not None:  # a partition into explicit groups of nodes
+        groups = [tuple(node for node in group if node < new_size) for group in spec.groups]
         if len([group for group in groups if group]) < 2:
             return replace(spec, groups=None, shape="halves")
-        if sum(map(len, spec.groups)) == written:  # each node was in a group, so the added nodes must be, too
-            groups[-1] += tuple(range(written, size))
+        if sum(map(len, spec.groups)) == old_size:  # each node was in a group, so the added nodes must be, too
+            groups[-1] += tuple(range(old_size, new_size))
         return replace(spec, groups=tuple(filter(None, groups)))
     if spec.links is not None:
-        links = {(source % size, target % size) for source, target in spec.links}
+        links = {(source % new_size, target % new_size) for source, target in spec.links}
         return replace(spec, links=tuple(sorted((source, target) for source, target in links if source != target)))
     return spec
 
 
-def _on_nodes(spec: NodesSpec, written: int, roles: Sequence[Role], random: Random) -> NodesSpec:
-    word, hit = word_for(spec), len(spec.nodes) if spec.nodes else spec.pick
-    if hit is None:
+def _move_node_fault(spec: NodesSpec, old_size: int, roles: Sequence[Role], random: Random) -> NodesSpec:
+    """Return the fault on nodes of one drawn role.  Raises FaultError or Unfit.
+
+    After a *transient* fault, a node returns with all its data.  Any other fault needs peers that make up for the loss,
+    so it may hit only the first role, and only if that has three or more nodes.
+    """
+    fault_name = word_for(spec)
+    hit_count = len(spec.nodes) if spec.nodes else spec.pick
+    if hit_count is None:
         return spec
     harms_disk = isinstance(spec, KillSpec) and spec.disk in ("wipe", *DAMAGES)
     transient = not harms_disk and not effects_of(acts_like(spec)).needs_peers
-    if transient and hit >= written and not spec.leader:
-        return replace(spec, nodes=exposed(roles, word), pick=None)
-    among = [role for role in roles if role.allows(word)]
+    if transient and hit_count >= old_size and not spec.leader:
+        return replace(spec, nodes=exposed(roles, fault_name), pick=None)
+    candidates = [role for role in roles if role.allows(fault_name)]
     if not transient:
-        among = [role for role in among if role is roles[0] and len(role.nodes) >= 3]
-        if not among:
+        candidates = [role for role in candidates if role is roles[0] and len(role.nodes) >= 3]
+        if not candidates:
             reason = "it needs three nodes of the first role, so that a majority stays"
             if spec.required:
-                raise Unfit(f"{word}: {reason}")
+                raise Unfit(f"{fault_name}: {reason}")
             raise FaultError("", reason)
-    role = roles[0] if spec.leader else random.choice(among)
-    count = len(role.nodes)
-    wanted = _same_share(hit, written, count)
+    role = roles[0] if spec.leader else random.choice(candidates)
+    role_size = len(role.nodes)
+    wanted = _proportional_count(hit_count, old_size, role_size)
     if spec.nodes is None:
         return replace(spec, role=role.name, pick=wanted)
-    # The written nodes come first, so that two faults on the same node still meet.  Others fill up.
-    places = dict.fromkeys([*(node % count for node in spec.nodes), *range(count)])
-    return replace(spec, role=role.name, nodes=tuple(places)[:wanted])
+    # Prefer the nodes that the campaign names, so that two faults on the same node still meet.  Then fill up.
+    indexes = dict.fromkeys([*(node % role_size for node in spec.nodes), *range(role_size)])
+    return replace(spec, role=role.name, nodes=tuple(indexes)[:wanted])
 
 
-def _same_share(hit: int, written: int, count: int) -> int:
-    """Return how many of `count` nodes stand for `hit` of `written`: all, a majority, or a minority."""
-    if hit >= written:
-        return count
-    if 2 * hit > written:
-        return count // 2 + 1
-    largest_minority = max(1, (count - 1) // 2)
-    return min(hit, largest_minority)
+def _proportional_count(hit_count: int, old_size: int, role_size: int) -> int:
+    """Return how many of `role_size` nodes correspond to `hit_count` of `old_size`: all, a majority or a minority."""
+    if hit_count >= old_size:
+        return role_size
+    if 2 * hit_count > old_size:
+        return role_size // 2 + 1
+    largest_minority = max(1, (role_size - 1) // 2)
+    return min(hit_count, largest_minority)

@@ -1,9 +1,12 @@
-"""Slows a bundled campaign down if its real nodes of the reference mesh would need more cores than the machine has.
+"""Slows a bundled campaign down if real nodes of the reference mesh would need more CPU than the machine has.
 
-A run that fills the machine is unknown, because late nodes prove nothing.  Nearly all of a node's CPU time goes into
-frames, and the campaign says before the run how many there will be.  In slow motion, the run has the same nodes, faults
-and shares of answers, and as many rounds and operations.  The limits that count intervals, such as the time to detect a
-partition, grow by the same factor.  Tick budgets do not.
+A run that saturates the machine is unknown, because a late node then proves nothing.  Nearly all of a node's CPU time
+goes into frames (messages between nodes), and the campaign determines how many there will be.  So `plan_for` estimates
+the frames per second, and multiplies all times and intervals by the factor that makes them fit.
+
+In slow motion, the run has the same nodes, faults and required shares of answers, and as many gossip rounds and
+operations.  Limits that count intervals, such as the time to detect a partition, grow by the same factor.  The budgets
+for the CPU time of a tick do not.
 """
 
 from __future__ import annotations
@@ -17,27 +20,35 @@ from harness.plan.campaign import Campaign, Transport
 from harness.plan.compiler import fanout_of
 
 FRAMES_PER_CORE_S = {"quic": 290, "tcp": 600}
-"""So many frames a second take two thirds of a 2 GHz core, with their share of the relay and the harness.
+"""The frames per second that use two thirds of a 2 GHz core, with their cost in the relay and the harness.
 
-The rest is for floods, for restarts, and for the varying speed of a virtual machine.
+The last third is a reserve for floods, for restarts, and for the varying speed of a virtual machine.
 """
-FRAMES_PER_PROBE, FRAMES_PER_EXCHANGE, FRAMES_PER_VOTER = 2, 3, 3
+FRAMES_PER_PROBE = 2
+FRAMES_PER_EXCHANGE = 3
+FRAMES_PER_VOTER = 3
 PING_FRAMES_PER_LINK_S = 3
-"""The transport's pings slow down only to two a second.  With its answer, each costs as much as a frame and a half."""
-STEP, FACTOR_MAX = 0.25, 5.0
+"""The cost of the transport's pings, in frames per link and second.  Slow motion cannot remove it.
+
+The pings slow down only to two a second, and each costs as much as one and a half frames with its answer.
+"""
+FACTOR_STEP = 0.25
+"""The factor is rounded up to a multiple of this."""
+FACTOR_MAX = 5.0
 
 
 def slow_motion_factor(campaign: Campaign, transport: Transport, cores: int) -> float:
-    """Return the factor by which the campaign must be slower; 1 if it fits as it is."""
+    """Return the factor by which the campaign must be slowed down to fit on `cores`, or 1 if it fits already."""
     links = campaign.cluster.nodes * (campaign.cluster.nodes - 1)
-    room = cores * FRAMES_PER_CORE_S[transport] - links * PING_FRAMES_PER_LINK_S
-    if room <= 0:
+    frames_per_s_max = cores * FRAMES_PER_CORE_S[transport] - links * PING_FRAMES_PER_LINK_S
+    if frames_per_s_max <= 0:
         return FACTOR_MAX
-    share = _frames_per_s(campaign) / room
-    return min(max(1.0, ceil(share / STEP) * STEP), FACTOR_MAX)
+    utilization = _frames_per_s(campaign) / frames_per_s_max
+    return min(max(1.0, ceil(utilization / FACTOR_STEP) * FACTOR_STEP), FACTOR_MAX)
 
 
 def in_slow_motion(campaign: Campaign, factor: float) -> Campaign:
+    """Return the campaign with all its times, and the intervals of the nodes, multiplied by `factor`."""
     cluster = replace(
         campaign.cluster,
         gossip_interval_ms=campaign.cluster.gossip_interval_ms * factor,
@@ -48,6 +59,7 @@ def in_slow_motion(campaign: Campaign, factor: float) -> Campaign:
 
 
 def _frames_per_s(campaign: Campaign) -> float:
+    """Estimate the frames per second in the whole cluster, from probes, gossip exchanges and votes."""
     cluster = campaign.cluster
     peers = cluster.nodes - 1
     probes = cluster.nodes * peers * 1000 / cluster.probe_interval_ms

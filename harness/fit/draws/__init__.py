@@ -1,20 +1,23 @@
-"""What a seed draws beside its faults.  The idea is from TigerBeetle's VOPR, and from FoundationDB's drawn settings.
+"""Draws everything but the short faults of a bundled swarm: the cluster size, the length, the load and the settings.
 
-Many bugs need no further kind of fault, but a larger cluster, a longer run, a full buffer or two faults at once.
+A *swarm* is a campaign whose faults differ from seed to seed.  Many bugs need no new kind of fault, but a larger
+cluster, a longer run, a full buffer, or two faults at once.  So the seed varies those, too.  The idea is from
+TigerBeetle's VOPR, and from FoundationDB's randomized settings.
 
     size.py       large clusters with regions, and sizes that are not 3f + 1
-    length.py     minutes of calm, thousands of requests, or one fault some hundred times
+    length.py     minutes without faults, thousands of requests, or the same fault hundreds of times
     pressure.py   large states, and more load than a slow disk or link can take
-    standing.py   a fault that lasts while the others come and go
+    standing.py   a fault that lasts while the short faults come and go
+    load.py       the data type of the load
     settings.py   the limits and intervals of the reference mesh, and the choices for a subject's `options`
-    waits.py      whether nodes of the reference mesh wait for their peers
-    load.py       the load, on the subject's own types
+    draw.py       `Draw`, the input of all these modules
 
-The first three make a run ten times as costly.  So each has a bundled swarm of its own, to which a timed sweep gives a
-fixed share of its time (`harness.search.scheduling.scheduler`).  All other swarms stay cheap.
+The first three make a run about ten times as costly.  So each has its own bundled swarm, to which a timed sweep gives a
+fixed share of its time (`harness.search.scheduling.time_shares`).  All other swarms stay cheap.
 
-`drawn_campaign` comes before fitting, and gives an ordinary campaign.  Its times are for rounds of half a second, and
-none of its faults is required.  Each part has its own random stream, so a change to one leaves the others as they are.
+`plan_for` calls `drawn_campaign` before fitting.  The result is an ordinary campaign, in which no added fault is
+required.  Its times assume a subject that elects a leader in half a second, and fitting scales them.  Each choice has
+its own random stream, so a change to one choice leaves the others as they are.
 """
 
 from __future__ import annotations
@@ -32,28 +35,33 @@ from harness.fit.faults.scenes import draws_catch_ups
 from harness.plan.campaign import Campaign
 
 COSTLY: dict[str, Callable[[Campaign, Draw], Campaign]] = {
-    size.SWARM: size.large,
-    length.SWARM: length.long,
-    pressure.SWARM: pressure.under_pressure,
+    size.SWARM: size.draw_large_run,
+    length.SWARM: length.draw_long_run,
+    pressure.SWARM: pressure.draw_pressure_run,
 }
+"""The name of each costly swarm, with the function that draws its run."""
 
 
 def is_costly(campaign: Campaign) -> bool:
+    """Return whether the campaign is one of the large, long or high-pressure swarms."""
     return campaign.is_bundled and campaign.name in COSTLY
 
 
 def drawn_campaign(swarm: Campaign, draw: Draw) -> Campaign:
-    """Return the run of a bundled swarm.  The values that its file leaves open are drawn already."""
+    """Return the campaign that this seed makes of a bundled swarm.  The ranges in its file must be resolved already."""
     if why_impossible(swarm, draw):
         return swarm
     if is_costly(swarm):
-        return with_all_reports(size.with_odd_size(COSTLY[swarm.name](swarm, draw), draw), draw)
-    if swarm.walks_list:  # the list needs the same cluster for each seed, and no fault beside its own
+        swarm = COSTLY[swarm.name](swarm, draw)
+        swarm = size.with_odd_size(swarm, draw)
+        return with_all_reports(swarm, draw)
+    if swarm.walks_list:  # the list of partial faults needs the same cluster for each seed, and no other faults
         return with_all_reports(with_main_type(swarm, draw), draw)
     has_scenes = any(isinstance(spec, ScenesSpec) for spec in swarm.faults)
-    if has_scenes and draw.is_cheap:  # a server keeps a single register, because each costs reads in each scene
+    if has_scenes and draw.is_cheap:  # a server keeps its single register, because each scene reads every object
         swarm = with_drawn_type(swarm, draw)
     swarm = size.with_odd_size(swarm, draw)
+    # Catch-up scenes and the faults of a claim take a node away themselves, so the other nodes must stay healthy.
     needs_all_nodes = draws_catch_ups(draw.seed, draw.subject) if has_scenes else draws_a_claim(draw.seed)
     if not needs_all_nodes:
         swarm = with_standing_fault(swarm, draw)
@@ -61,7 +69,7 @@ def drawn_campaign(swarm: Campaign, draw: Draw) -> Campaign:
 
 
 def why_impossible(campaign: Campaign, draw: Draw) -> str:
-    """Return why the subject cannot have this class of runs, or ""."""
+    """Return why this costly swarm cannot run with the subject and the backend.  Return "" for any other case."""
     if not is_costly(campaign):
         return ""
     subject = draw.subject

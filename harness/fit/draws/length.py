@@ -1,4 +1,16 @@
-"""Draws long runs.  A sweep has time for only a few, so their shapes take turns from seed to seed."""
+"""Draws the runs of the bundled campaign `swarm-long`, which looks for bugs that take time to build up.
+
+A *swarm* has a few seconds of short, random faults (its table `swarm.swarm`).  This module extends it in one of four
+ways:
+
+- minutes without faults come first, so that timers expire and periodic jobs run;
+- thousands of requests come first, so that logs and tables grow;
+- one kind of fault repeats hundreds of times, so that small leaks add up;
+- hundreds of connection resets come first, for a subject with an adapter.
+
+A sweep has time for only a few such runs.  So consecutive seeds cycle through the variants, instead of drawing one.
+Where a constant is a tuple of amounts, the seed picks one of them, and a costly subject gets the smallest.
+"""
 
 from __future__ import annotations
 
@@ -15,50 +27,60 @@ from harness.plan.campaign import Campaign
 
 SWARM = "swarm-long"
 CALM_S = (125, 125, 310)
-"""Periodic work often comes each minute, or each five.  These times do not follow the subject's round."""
+"""The time without faults.  Periodic jobs often run every minute, or every five minutes."""
 CALM_REQUESTS = 300
-REQUESTS, REQUESTS_S = (2000, 2000, 4000), 40
-REPEATS, REPEAT_EVERY_S = (150, 150, 300), 0.4
-REPEATED: tuple[Kind, ...] = ("kill", "power-loss", "partition", "one-way", "pause")
+"""The number of requests during that time."""
+REQUEST_COUNTS = (2000, 2000, 4000)
+REQUESTS_S = 40
+"""The time without faults that a run with many requests gains."""
+REPEAT_COUNTS = (150, 150, 300)
+REPEAT_EVERY_S = 0.4
+REPEATABLE_KINDS: tuple[Kind, ...] = ("kill", "power-loss", "partition", "one-way", "pause")
 WITHOUT_RESTART: tuple[Kind, ...] = ("slow", "pause", "partition")
-DIGESTS = 20
+"""The kinds of fault that let every process keep its memory."""
+DIGEST_SAMPLES = 20
+"""How often a run samples the nodes' state digests, however long it is."""
 
 
-def long(swarm: Campaign, draw: Draw) -> Campaign:
-    shapes = [_long_calm, _one_fault_again, _many_requests]
+def draw_long_run(swarm: Campaign, draw: Draw) -> Campaign:
+    """Return the swarm, extended by the variant that this seed selects."""
+    variants = [_long_calm, _repeated_fault, _many_requests]
     has_connections = draw.subject.kind.has_adapter and _may_hit(RESET, draw)
     if has_connections and any(_may_hit(ROW_OF[kind], draw) for kind in WITHOUT_RESTART):
-        shapes.insert(0, _many_resets)
-    return shapes[draw.seed % len(shapes)](swarm, draw)
+        variants.insert(0, _many_resets)
+    return variants[draw.seed % len(variants)](swarm, draw)
 
 
 def _long_calm(swarm: Campaign, draw: Draw) -> Campaign:
-    """The faults come last, when timers have run out and tables are full."""
+    """Put minutes without faults first.  The faults then meet expired timers and full tables."""
     subject = draw.subject
-    calm_s = _drawn_amount(CALM_S, draw) / time_factor(swarm, subject.round_s or subject.kind.round_s)
+    # Fitting later scales all times by this factor.  Dividing cancels that, because periodic jobs follow the clock.
+    factor = time_factor(swarm, subject.round_s or subject.kind.round_s)
+    calm_s = _drawn_amount(CALM_S, draw) / factor
     return with_load(_after_calm(swarm, calm_s), draw, rate=CALM_REQUESTS / calm_s)
 
 
 def _many_requests(swarm: Campaign, draw: Draw) -> Campaign:
-    """Reads are few, because each may return all that was written."""
+    """Send thousands of requests.  Few are reads, because each read may return all that was written."""
     swarm = _after_calm(swarm, REQUESTS_S)
-    return with_load(swarm, draw, rate=_drawn_amount(REQUESTS, draw) / swarm.load_s, reads=0.1)
+    return with_load(swarm, draw, rate=_drawn_amount(REQUEST_COUNTS, draw) / swarm.load_s, reads=0.1)
 
 
-def _one_fault_again(swarm: Campaign, draw: Draw) -> Campaign:
+def _repeated_fault(swarm: Campaign, draw: Draw) -> Campaign:
+    """Repeat one kind of fault hundreds of times, on one node at a time."""
     assert swarm.swarm is not None
-    kinds = [kind for kind in REPEATED if _may_hit(ROW_OF[kind], draw)]
-    kind = draw.random("repeated fault").choice(kinds or REPEATED)
+    kinds = [kind for kind in REPEATABLE_KINDS if _may_hit(ROW_OF[kind], draw)]
+    kind = draw.random("repeated fault").choice(kinds or REPEATABLE_KINDS)
     half_s = REPEAT_EVERY_S / 2
     faults = replace(swarm.swarm, kinds=(kind,), targets=("one",), gap_s=half_s, length_s=half_s, overlap=1)
-    swarm = _longer(replace(swarm, swarm=faults), _drawn_amount(REPEATS, draw) * REPEAT_EVERY_S)
+    swarm = _lengthened(replace(swarm, swarm=faults), _drawn_amount(REPEAT_COUNTS, draw) * REPEAT_EVERY_S)
     return with_load(swarm, draw, rate=5)
 
 
 def _many_resets(swarm: Campaign, draw: Draw) -> Campaign:
-    """No restart follows, because it would give back what the resets have leaked."""
+    """Put hundreds of connection resets first.  No restart follows, because it would free what they leaked."""
     assert swarm.swarm is not None
-    times = _drawn_amount(REPEATS, draw)
+    times = _drawn_amount(REPEAT_COUNTS, draw)
     resets = ResetSpec(
         at=draw.random("repeated fault").choice(MOMENTS),
         start_s=swarm.swarm.start_s,
@@ -71,9 +93,10 @@ def _many_resets(swarm: Campaign, draw: Draw) -> Campaign:
     return with_load(_after_calm(swarm, resets.last_end_s), draw, rate=20)
 
 
-def _may_hit(row: Capability, draw: Draw) -> bool:
+def _may_hit(capability: Capability, draw: Draw) -> bool:
+    """Return whether the subject may get this fault, and has a role that allows it."""
     roles = draw.subject.layout
-    return draw.subject.may_get(row.name) and (not roles or bool(targets_of(row, roles, size_of(roles))))
+    return draw.subject.may_get(capability.name) and (not roles or bool(targets_of(capability, roles, size_of(roles))))
 
 
 def _drawn_amount(amounts: tuple[int, ...], draw: Draw) -> int:
@@ -81,10 +104,13 @@ def _drawn_amount(amounts: tuple[int, ...], draw: Draw) -> int:
 
 
 def _after_calm(swarm: Campaign, calm_s: float) -> Campaign:
+    """Return the swarm with `calm_s` more load, and with its first short fault at that time."""
     assert swarm.swarm is not None
-    return _longer(replace(swarm, swarm=replace(swarm.swarm, start_s=calm_s)), calm_s)
+    return _lengthened(replace(swarm, swarm=replace(swarm.swarm, start_s=calm_s)), calm_s)
 
 
-def _longer(swarm: Campaign, more_s: float) -> Campaign:
-    load_s = swarm.load_s + more_s
-    return replace(swarm, load=replace(swarm.load, duration_s=load_s, digest_interval_ms=1000 * load_s / DIGESTS))
+def _lengthened(swarm: Campaign, extra_s: float) -> Campaign:
+    load_s = swarm.load_s + extra_s
+    return replace(
+        swarm, load=replace(swarm.load, duration_s=load_s, digest_interval_ms=1000 * load_s / DIGEST_SAMPLES)
+    )

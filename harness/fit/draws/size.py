@@ -1,6 +1,14 @@
-"""Draws the size of the cluster, unless the subject file fixes it.
+"""Draws unusual cluster sizes for bundled swarms, and recognizes a subject that refuses such a size.
 
-The subject has not asked for a drawn size, so it may refuse one.  A subject that takes the size is judged as usual.
+A *swarm* is a campaign whose faults differ from seed to seed.  Unless the subject file fixes the number of nodes, there
+are two kinds of unusual size:
+
+- The campaign `swarm-large` has 5 to 13 nodes, sometimes in several regions, or with discovery through seed nodes.
+- In some runs of the other swarms, and of this one, a Byzantine-tolerant subject gets an *odd size*: one that is not 3f
+  + 1.  A wrong quorum formula, such as 2f + 1 in place of n - f, shows only at such sizes.
+
+The subject has never claimed to support these sizes, so it may refuse them.  The sweep then leaves the seed out
+(`harness.outcome.rules`).  A subject that accepts the size is checked as in any other run.
 """
 
 from __future__ import annotations
@@ -23,16 +31,24 @@ from harness.subjects.subject import Subject
 
 SWARM = "swarm-large"
 GOSSIP_SIZES = (7, 7, 8, 9, 10, 13)
+"""The sizes of `swarm-large` for a subject in Python that needs no majority."""
 MAJORITY_SIZES = (6, 7, 7, 9)
+"""The sizes for a subject in Python that needs a majority."""
 SERVER_SIZES = (5, 6, 7)
+"""The sizes for any other subject, whose nodes cost much more."""
 REGIONS = ("eu", "us", "ap")
-REGIONS_SHARE, DISCOVERY_SHARE = 0.3, 0.3
-ODD_SHARE = 0.15
-ABOVE_3F_PLUS_1 = (1, 2, 2)
-"""Two quorums of 2f + 1 share only f nodes among 3f + 2, and even fewer among 3f + 3."""
+REGIONS_SHARE = 0.3
+"""The share of the large clusters that have regions."""
+DISCOVERY_SHARE = 0.3
+"""The share of the other large clusters whose nodes find each other through seed nodes."""
+ODD_SIZE_SHARE = 0.15
+"""The share of a Byzantine-tolerant subject's runs that have an odd size."""
+EXTRA_NODES = (1, 2, 2)
+"""The choices for the extra nodes.  Two quorums of 2f + 1 share only f of 3f + 2 nodes, and fewer of 3f + 3."""
 
 
-def large(swarm: Campaign, draw: Draw) -> Campaign:
+def draw_large_run(swarm: Campaign, draw: Draw) -> Campaign:
+    """Return the swarm on a large cluster, with a drawn load and one long fault."""
     subject, random = draw.subject, draw.random("size")
     sizes: tuple[int, ...] = SERVER_SIZES
     if draw.is_cheap:
@@ -50,6 +66,7 @@ def large(swarm: Campaign, draw: Draw) -> Campaign:
 
 
 def _in_regions(swarm: Campaign, random: Random) -> Campaign:
+    """Spread the nodes over two or three regions, and draw the latencies and the strategy for selecting peers."""
     names = REGIONS[: random.randint(2, len(REGIONS))]
     regions = tuple(sorted(names[node % len(names)] for node in range(swarm.cluster.nodes)))
     between = []
@@ -63,23 +80,25 @@ def _in_regions(swarm: Campaign, random: Random) -> Campaign:
 
 
 def has_odd_size(campaign: Campaign, draw: Draw) -> bool:
-    """Whether this run of a Byzantine subject has a size that is not 3f + 1.  A wrong quorum shows only then."""
+    """Return whether this run gives a Byzantine-tolerant subject a size that is not 3f + 1."""
     subject = draw.subject
     if not subject.has_byzantine_quorums or subject.layout or not draw.is_simulated:
         return False
     if not (campaign.is_bundled and campaign.is_swarm) or campaign.walks_list or campaign.cluster.nodes == 1:
         return False
-    return not judges_latency(campaign.checks) and draw.random("odd size").random() < ODD_SHARE
+    return not judges_latency(campaign.checks) and draw.random("odd size").random() < ODD_SIZE_SHARE
 
 
 def with_odd_size(swarm: Campaign, draw: Draw) -> Campaign:
+    """Return the swarm with one or two nodes more than 3f + 1, if this run has an odd size."""
     if not has_odd_size(swarm, draw):
         return swarm
-    nodes = size_for(draw.subject, swarm.cluster.nodes) + draw.random("spare nodes").choice(ABOVE_3F_PLUS_1)
+    nodes = size_for(draw.subject, swarm.cluster.nodes) + draw.random("spare nodes").choice(EXTRA_NODES)
     return replace(swarm, cluster=replace(swarm.cluster, nodes=nodes))
 
 
 def may_be_refused(plan: Plan, campaign: Campaign, subject: Subject) -> bool:
+    """Return whether the plan has a drawn cluster size, which the subject may refuse without failing the test."""
     if not campaign.is_bundled or subject.layout or subject.kind.budgets:
         return False
     return campaign.name == SWARM or plan.cluster.nodes != size_for(subject, plan.cluster.nodes)
@@ -90,7 +109,11 @@ def refusal_message(plan: Plan, error: str) -> str:
 
 
 def refusal_in(evidence: Evidence) -> str | None:
-    """Return the error if no request has succeeded, because each node has ended or refuses.  Silence is no refusal."""
+    """Return the subject's error if it has refused the cluster, or else None.
+
+    It has refused if no request succeeded, and either all nodes have exited or all final reads were refused.  A subject
+    that merely stays silent has not refused.
+    """
     requests = [op for op in evidence.operations if op.object]
     if any(op.ok for op in requests):
         return None

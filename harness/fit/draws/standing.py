@@ -1,6 +1,10 @@
-"""Draws a fault that stands for most of a run, so that each short fault of a swarm is the second one.
+"""Adds a *standing fault* to a swarm: a fault that lasts for most of the run, such as a slow link to one node.
 
-It hits no more nodes than the cluster can spare.  So the others still serve, but they have no reserve.
+A *swarm* is a campaign with many short, random faults.  With a standing fault, each of them becomes a second,
+simultaneous fault.  `drawn_campaign` calls this module for the bundled swarms.
+
+A standing fault that stops nodes hits only *spare* nodes, which the cluster can do without: fewer than a third, but at
+least one.  So the other nodes still serve, but have no reserve.
 """
 
 from __future__ import annotations
@@ -22,44 +26,50 @@ from harness.fit.draws.draw import Draw
 from harness.plan.campaign import Campaign
 
 Groups = tuple[tuple[int, ...], tuple[int, ...]]
-"""The nodes that the cluster can spare, and the others."""
-SHARE = 0.35
-SHARE_BESIDE_AIMED = 0.1
-"""An ambush and a liar need many rounds of the protocol, and a slow cluster has few."""
+"""The spare nodes, and all other nodes."""
+STANDING_FAULT_SHARE = 0.35
+"""The share of runs that get a standing fault."""
+SHARE_WITH_REACTIVE_FAULT = 0.1
+"""The share for swarms with an ambush or a Byzantine node.  These need many protocol rounds, so a fast cluster."""
 NODES_MIN = 3
+"""The smallest cluster that has a spare node."""
 START_S = 1.0
-"""A run needs some answers from before its faults."""
+"""When a standing fault starts.  A run needs some answers from before its faults."""
 FAILED_SYNCS_EVERY_S = (1.5, 3.0)
 
 
 def with_standing_fault(swarm: Campaign, draw: Draw) -> Campaign:
+    """Return the swarm with a standing fault, if the seed draws one and the campaign has no check of availability."""
     random = draw.random("standing fault")
-    is_aimed = any(isinstance(spec, AmbushSpec | LiarSpec) for spec in swarm.faults)
+    has_reactive_fault = any(isinstance(spec, AmbushSpec | LiarSpec) for spec in swarm.faults)
     demands_answers = any(check.name == "availability" for check in swarm.checks)
-    if random.random() >= (SHARE_BESIDE_AIMED if is_aimed else SHARE) or demands_answers:
+    share = SHARE_WITH_REACTIVE_FAULT if has_reactive_fault else STANDING_FAULT_SHARE
+    if random.random() >= share or demands_answers:
         return swarm
     faults = random.choice(_possible_faults(swarm, draw, random))
     return replace(swarm, faults=(*swarm.faults, *faults), load=replace(swarm.load, duration_s=swarm.load_s))
 
 
 def with_stale_group(swarm: Campaign, draw: Draw) -> Campaign:
-    """Only a large cluster can have several nodes that are behind, and that hear each other before they hear the news.
+    """Partition the spare nodes off, and then let them return over a slow link.
 
-    The short faults begin when the group has returned.  Before that, any of them would stop the other nodes' writes.
+    This leaves several stale nodes that hear from each other before they hear from the rest, which only a large cluster
+    can have.  The short faults begin after the partition, because during it any of them would stop all writes.
     """
     assert swarm.swarm is not None
     random = draw.random("standing fault")
-    partition, slow_link = _slow_return(_groups(swarm, random), swarm.load_s - START_S, random)
+    partition, slow_link = _slow_return(_draw_groups(swarm, random), swarm.load_s - START_S, random)
     later = replace(swarm.swarm, start_s=partition.last_end_s + 0.5)
     return replace(swarm, faults=(*swarm.faults, partition, slow_link), swarm=later)
 
 
 def _possible_faults(swarm: Campaign, draw: Draw, random: Random) -> list[list[FaultSpec]]:
-    left_s = swarm.load_s - START_S
+    """Return the choices for the standing fault.  Each choice is a list of one or two faults."""
+    remaining_s = swarm.load_s - START_S
     if swarm.cluster.nodes < NODES_MIN:
-        return [[_failed_syncs(left_s, random)]]
-    groups = _groups(swarm, random)
-    timing: dict[str, Any] = {"start_s": START_S, "duration_s": 0.85 * left_s, "required": False}
+        return [[_failed_syncs(remaining_s, random)]]
+    groups = _draw_groups(swarm, random)
+    timing: dict[str, Any] = {"start_s": START_S, "duration_s": 0.85 * remaining_s, "required": False}
     possible: list[list[FaultSpec]] = [
         [LinkSpec(groups=groups, latency_ms=random.choice((20, 60, 150)), **timing)],
         [LinkSpec(loss=random.choice((0.1, 0.3)), **timing)],
@@ -68,30 +78,35 @@ def _possible_faults(swarm: Campaign, draw: Draw, random: Random) -> list[list[F
         possible.append([SlowDiskSpec(nodes=groups[0], delay_ms=random.choice((30, 150)), **timing)])
     if not _can_spare_a_node(swarm, draw):
         return possible
-    partition, slow_link = _slow_return(groups, left_s, random)
+    partition, slow_link = _slow_return(groups, remaining_s, random)
     possible += [[partition], [partition, slow_link]]
     if draw.subject.claims_durability:
-        failed_syncs = _failed_syncs(left_s, random)
+        failed_syncs = _failed_syncs(remaining_s, random)
         possible += [[failed_syncs], [failed_syncs, partition]]
     return possible
 
 
-def _groups(swarm: Campaign, random: Random) -> Groups:
+def _draw_groups(swarm: Campaign, random: Random) -> Groups:
+    """Draw the spare nodes."""
     nodes = range(swarm.cluster.nodes)
     spare = tuple(sorted(random.sample(nodes, max(1, (len(nodes) - 1) // 3))))
     return spare, tuple(node for node in nodes if node not in spare)
 
 
-def _slow_return(groups: Groups, left_s: float, random: Random) -> tuple[CutSpec, LinkSpec]:
+def _slow_return(groups: Groups, remaining_s: float, random: Random) -> tuple[CutSpec, LinkSpec]:
+    """Return a partition between the groups, and latency between them that outlasts the partition."""
     common: dict[str, Any] = {"groups": groups, "start_s": START_S, "required": False}
-    partition = CutSpec(duration_s=random.uniform(0.3, 0.6) * left_s, **common)
-    return partition, LinkSpec(latency_ms=random.choice((150, 300)), duration_s=0.95 * left_s, **common)
+    partition = CutSpec(duration_s=random.uniform(0.3, 0.6) * remaining_s, **common)
+    return partition, LinkSpec(latency_ms=random.choice((150, 300)), duration_s=0.95 * remaining_s, **common)
 
 
-def _failed_syncs(left_s: float, random: Random) -> DiskSpec:
-    """A node may go on for a while after each error, before an operator restarts it."""
+def _failed_syncs(remaining_s: float, random: Random) -> DiskSpec:
+    """Return a fault that repeatedly fails one sync on a node's disk.
+
+    After each error, the node may keep running for a while before it is restarted.
+    """
     every_s = random.choice(FAILED_SYNCS_EVERY_S)
-    times = max(1, int(left_s / every_s))
+    times = max(1, int(remaining_s / every_s))
     return DiskSpec(
         error="sync",
         once=True,
@@ -105,7 +120,11 @@ def _failed_syncs(left_s: float, random: Random) -> DiskSpec:
 
 
 def _can_spare_a_node(swarm: Campaign, draw: Draw) -> bool:
-    """An ambush makes its own majorities.  A Byzantine node, or one that lags or leaves, is the spare one already."""
+    """Return whether a standing fault may take a node away.
+
+    It may not if the subject has several roles, or if an ambush arranges its own majorities.  It also may not if the
+    swarm already uses up the spare node: as a Byzantine node, or as one that lags or leaves.
+    """
     roles = draw.subject.layout
     if roles and (len(roles) > 1 or len(roles[0].nodes) < NODES_MIN):
         return False

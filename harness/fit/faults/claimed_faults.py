@@ -1,7 +1,11 @@
-"""Lets the bundled swarms draw the faults that only some subjects claim to survive, such as a lost disk or an upgrade.
+"""Adds faults to a bundled swarm that only some subjects claim to survive, such as a lost disk or an upgrade.
 
-Some seeds draw one claim of the subject.  The swarm then also gets the faults of that claim's short run, at drawn
-times.  A run has only one such claim: a wipe beside a damaged file could take the only two copies of a write.
+A *swarm* is a campaign with many short, random faults.  Each special claim of a subject also has its own short
+campaign, which tests the claim in isolation.  To combine the two, `plan_for` lets some seeds draw one claim, and copy
+the faults of its short campaign into the swarm, at drawn times.
+
+A run gets the faults of only one claim.  Two could exceed what any system survives: a wiped disk and a damaged file
+could destroy the only two copies of a write.
 """
 
 from __future__ import annotations
@@ -14,34 +18,36 @@ from checkers.effects import effects_of
 from faults.kinds import FaultSpec, acts_like, kind_of
 from faults.kinds.failover import FailoverSpec
 from faults.streams import stream
-from harness.fit.cluster.pace import at_other_times
+from harness.fit.cluster.pace import with_scaled_times
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import Campaign, read_campaign
 from harness.subjects.claims import claims_of
 from harness.subjects.subject import Subject
 
-SHARE = 0.25
-"""The share of the seeds that draw a claim.  The others search as deep as without any."""
-EARLIEST = 0.5
-"""The drawn times are between this share of the short run's times and all of them, both in shares of the load."""
+CLAIM_SHARE = 0.25
+"""The share of seeds that draw a claim.  The other seeds run the plain swarm."""
+TIME_FACTOR_MIN = 0.5
+"""The copied faults are scaled to the swarm's length, and then by a random factor between this value and 1."""
 
 
 def draws_a_claim(seed: int) -> bool:
-    return stream(seed, "claimed faults").random() < SHARE
+    """Return whether this seed adds the faults of a claim to a swarm."""
+    return stream(seed, "claimed faults").random() < CLAIM_SHARE
 
 
 def with_claimed_faults(swarm: Campaign, seed: int, subject: Subject) -> Campaign | None:
-    """Return the drawn campaign `swarm` with the faults of one claim behind its own.  None if it can take none."""
+    """Return the swarm with the faults of one drawn claim appended, or None if it can take none."""
     claims = [claim for claim in claims_of(subject) if claim.in_swarms and not claim.optional]
-    if not claims or not _can_take_more(swarm):
+    if not claims or not _has_spare_node(swarm):
         return None
     random = stream(seed, "claim", swarm.name)
-    short_run = read_campaign(bundled_file(random.choice(random.choice(claims).in_swarms)))
+    claim = random.choice(claims)
+    short_run = read_campaign(bundled_file(random.choice(claim.in_swarms)))
     has_large_values = any(spec.value_bytes for spec in swarm.workloads)
     if has_large_values and "small-frames" in map(kind_of, short_run.faults):  # one value might not fit into a frame
         return None
-    factor = swarm.load_s / short_run.load_s * random.uniform(EARLIEST, 1)
-    faults = [_drawn_fault(spec, factor, random) for spec in short_run.faults]
+    factor = swarm.load_s / short_run.load_s * random.uniform(TIME_FACTOR_MIN, 1)
+    faults = [_copy_for_swarm(spec, factor, random) for spec in short_run.faults]
     return replace(
         swarm,
         faults=(*swarm.faults, *faults),
@@ -50,17 +56,22 @@ def with_claimed_faults(swarm: Campaign, seed: int, subject: Subject) -> Campaig
     )
 
 
-def _can_take_more(campaign: Campaign) -> bool:
-    """Whether all nodes may stand in for each other.  A roster, a lag or a change of members uses that margin up."""
+def _has_spare_node(campaign: Campaign) -> bool:
+    """Return whether the cluster has a node to spare for one more severe fault.
+
+    It has none if it is too small, if it has a roster of voters, or if a fault already needs the peers to cover for a
+    node, as a lag or a change of members does.
+    """
     if campaign.swarm is None or campaign.cluster.nodes < 3 or campaign.cluster.roster:
         return False
     return not any(effects_of(acts_like(spec)).needs_peers for spec in campaign.faults)
 
 
-def _drawn_fault(spec: FaultSpec, factor: float, random: Random) -> FaultSpec:
-    spec = replace(at_other_times(spec, factor), required=False)
+def _copy_for_swarm(spec: FaultSpec, factor: float, random: Random) -> FaultSpec:
+    """Return an optional copy of the fault, with its times scaled by `factor`.  A failover also gets a drawn form."""
+    spec = replace(with_scaled_times(spec, factor), required=False)
     if not isinstance(spec, FailoverSpec):
         return spec
-    # Not by a kill, because the restart after one of the swarm's kills would bring the node back.
+    # A kill would not keep the node away, because the restart after one of the swarm's own kills would bring it back.
     spec = replace(spec, by=random.choice(("partition", "pause")))
     return random.choice((spec, replace(spec, leader=False, pick=1)))

@@ -1,4 +1,9 @@
-"""Fits crash points to the subject's roles, in bundled campaigns and in a user's."""
+"""Restricts the fault `crash-points` to the nodes that may be killed.
+
+That fault crashes nodes just before or after a file operation, such as a sync or a rename.  The subject file can limit
+the faults of each role with the key `faults`, and crash points must obey this as any other kill does.  `plan_for`
+applies this step to every plan, also to that of a user's campaign.
+"""
 
 from __future__ import annotations
 
@@ -11,27 +16,33 @@ from harness.plan.plan import Plan, byzantine_seats
 
 
 def with_fitted_crash_points(plan: Plan) -> Plan:
-    """Let only those nodes crash that another kill or power loss may hit, too."""
+    """Return the plan with its crash points on the nodes that may crash.  If there is none, mark it as unsuited."""
     for index, planned in enumerate(plan.faults):
         if isinstance(planned.fault, CrashPoints):
-            fitted = _fitted(planned, planned.fault, plan)
+            fitted = _restrict(planned, planned.fault, plan)
             if fitted is None:
                 return replace(plan, unsuited=plan.unsuited or 'crash points need a correct node with "kill" in faults')
             plan = replace(plan, faults=(*plan.faults[:index], fitted, *plan.faults[index + 1 :]))
     return plan
 
 
-def _fitted(planned: PlannedFault, fault: CrashPoints, plan: Plan) -> PlannedFault | None:
-    """Kills stand in for power losses that no role allows.  Return None if no node may crash at all."""
-    if fault.disk != "keep" and not _allowed(fault, POWER_LOSS, plan):
+def _restrict(planned: PlannedFault, fault: CrashPoints, plan: Plan) -> PlannedFault | None:
+    """Return the fault on the nodes that may crash, or None if there is no such node.
+
+    If no role allows power losses, the crashes become plain kills, which keep the disk.
+    """
+    if fault.disk != "keep" and not _allowed_nodes(fault, POWER_LOSS, plan):
         fault = replace(fault, disk="keep")
-    nodes = _allowed(fault, "kill" if fault.disk == "keep" else POWER_LOSS, plan)
+    nodes = _allowed_nodes(fault, "kill" if fault.disk == "keep" else POWER_LOSS, plan)
     if not nodes:
         return None
     return replace(planned, fault=replace(fault, nodes=nodes), what=fault.in_words())
 
 
-def _allowed(fault: CrashPoints, word: str, plan: Plan) -> tuple[int, ...]:
-    """A Byzantine node is never killed, because its count of its lies would be lost."""
-    nodes = exposed(plan.roles, word) if plan.roles else fault.nodes
+def _allowed_nodes(fault: CrashPoints, fault_name: str, plan: Plan) -> tuple[int, ...]:
+    """Return the nodes that the fault `fault_name` may hit: "kill" or a power loss.
+
+    A Byzantine node is never killed, because it would lose its count of the lies that it has sent.
+    """
+    nodes = exposed(plan.roles, fault_name) if plan.roles else fault.nodes
     return tuple(node for node in nodes if node not in byzantine_seats(plan))

@@ -1,4 +1,9 @@
-"""Fits the fault `failover`: how the node is kept away, and whether the other nodes must serve meanwhile."""
+"""Adapts the fault `failover` to the subject, and adds its checker.
+
+That fault keeps one node away, usually the leader, until the other nodes serve again (see `faults.kinds.failover`).
+`Fitting` calls `possible_failover` to choose how the node is kept away.  `plan_for` later calls `with_failover_check`,
+which decides whether it is a violation if the other nodes do not take over.
+"""
 
 from __future__ import annotations
 
@@ -17,19 +22,30 @@ from harness.subjects.subject import Subject
 def possible_failover(
     spec: FailoverSpec, subject: Subject, capabilities: Collection[str], *, node: int
 ) -> FailoverSpec:
-    """Choose a way that the backend and the first role allow, and `node` if none is known to lead."""
+    """Return the fault with a method (`by`) that the backend has, and that the subject's first role allows.
+
+    The campaign's own method is preferred.  If the fault aims at the leader and the subject cannot name its leader, the
+    fault hits `node` instead.
+    """
     roles = subject.layout
-    ways = [way for way in (spec.by, *NEEDS) if NEEDS[way] in capabilities and (not roles or roles[0].allows(way))]
-    spec = replace(spec, by=next(iter(ways), spec.by))
+    methods = [
+        method
+        for method in (spec.by, *NEEDS)
+        if NEEDS[method] in capabilities and (not roles or roles[0].allows(method))
+    ]
+    if methods:
+        spec = replace(spec, by=methods[0])
     if spec.leader and "leader" not in subject.offers:
         return replace(spec, leader=False, nodes=(node,), pick=None)
     return spec
 
 
 def with_failover_check(plan: Plan, subject: Subject, *, is_bundled: bool) -> Plan:
-    """Add the checker.  A bundled campaign demands a failover only if the file says `majority = true`.
+    """Return the plan with the checker `failover`, if it has such a fault and no such check yet.
 
-    No campaign demands one if the others would need a Byzantine node for their quorum.
+    The option `claimed` makes a missing failover a violation.  It is set for a user's campaign, and for a bundled one
+    if the subject file says `majority = true`.  It is never set if the remaining nodes would need a Byzantine node for
+    their quorum.
     """
     has_fault = any(isinstance(planned.fault, Failover) for planned in plan.faults)
     if not has_fault or any(check.name == failover.NAME for check in plan.checks):

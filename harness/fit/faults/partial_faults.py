@@ -1,7 +1,11 @@
-"""Gives a plan of the bundled campaign `partial-faults` the cases of its seed, and their load.
+"""Fills in the faults and the load for a run of the bundled campaign `partial-faults`.
 
-`faults.partial` has the list.  This step comes after fitting, because the list depends on the final cluster, and on
-the faults that are possible there.
+A *partial fault* breaks one link, one direction or one dependency, while the rest works.  `faults.partial` lists all
+such *cases* for a cluster, and assigns a few to each seed.  A run plays its cases one after the other.  Each case takes
+one *episode*: a stretch of the run with its own faults and load.
+
+`plan_for` calls this step after the campaign is fitted and compiled, because the list depends on the final cluster, and
+on the faults that are possible there.
 """
 
 from __future__ import annotations
@@ -24,13 +28,21 @@ from harness.plan.writable import usable_at_any_time
 from harness.subjects.subject import Subject
 
 ROUNDS = 100
-"""The load in the campaign's file has so many rounds, which is more than any run needs.  Fitting scales it."""
-LOADS = {"one write": 2, "few writes": 3, "steady": 1}
-"""The weights with which an episode draws its load.  The steady one is that of the campaign's file."""
+"""The length of the load in the campaign's file, in rounds, which is more than any run needs.
+
+A round is the time in which the subject replaces a leader.  Fitting scales the load to the subject, so its length
+divided by this number is the subject's round.
+"""
+LOAD_WEIGHTS = {"one write": 2, "few writes": 3, "steady": 1}
+"""The kinds of load that an episode draws, with their weights.  "steady" is the load in the campaign's file."""
 NO_CASES = "the cluster has no links that a fault may hit"
 
 
 def with_listed_cases(plan: Plan, subject: Subject, can_do: Callable[[str], bool]) -> Plan:
+    """Return the plan with the episodes of its seed as its faults.  The load ends with the last episode.
+
+    `can_do` says whether a capability of the backend may be used.
+    """
     roles = plan.roles or (Role(name="", nodes=tuple(range(plan.cluster.nodes))),)
     kinds = tuple(kind for kind in ROW_OF if _is_possible(kind, subject, can_do))
     cluster = Cluster(roles, kinds, has_leader="leader" in subject.offers and len(roles[0].nodes) > 1)
@@ -42,7 +54,7 @@ def with_listed_cases(plan: Plan, subject: Subject, can_do: Callable[[str], bool
     episodes = draw_episodes(numbered, cluster, plan.seed, round_ns)
     faults = [fault for episode in episodes for fault in (*episode.faults, *episode.other_faults)]
     listed = [ListedCase(episode.number, tuple(fault.id for fault in episode.faults)) for episode in episodes]
-    operations = _load(plan, episodes, round_ns, to_leader=subject.route == "leader")
+    operations = _draw_operations(plan, episodes, round_ns, to_leader=subject.route == "leader")
     plan = replace(
         plan,
         load_ns=episodes[-1].end_ns,
@@ -53,12 +65,19 @@ def with_listed_cases(plan: Plan, subject: Subject, can_do: Callable[[str], bool
 
 
 def _is_possible(kind: Kind, subject: Subject, can_do: Callable[[str], bool]) -> bool:
-    row = ROW_OF[kind]
-    return can_do(row.name) and (row.claim is None or row.claim.word in subject.tolerates)
+    """Return whether the backend can inject this kind of fault, and the subject claims any tolerance that it needs."""
+    capability = ROW_OF[kind]
+    return can_do(capability.name) and (capability.claim is None or capability.claim.word in subject.tolerates)
 
 
-def _load(plan: Plan, episodes: Sequence[Episode], round_ns: int, *, to_leader: bool) -> list[PlannedOperation]:
-    """Objects that do not take any request at any time, such as locks and queues, keep their steady load."""
+def _draw_operations(
+    plan: Plan, episodes: Sequence[Episode], round_ns: int, *, to_leader: bool
+) -> list[PlannedOperation]:
+    """Return the operations for all episodes.
+
+    Most episodes get a sparse load with only a few writes, because further writes could repair what a fault has broken.
+    Objects that cannot take any request at any time, such as locks and queues, always keep their steady load.
+    """
     objects = usable_at_any_time(plan)
     names = {entry.name for entry in objects}
     steady = [operation for operation in plan.operations if operation.object in names]
@@ -66,11 +85,12 @@ def _load(plan: Plan, episodes: Sequence[Episode], round_ns: int, *, to_leader: 
     if not steady:
         return operations
     nodes = sorted({operation.node for operation in steady})
-    read_every_ns = plan.load_ns * len(nodes) // len(steady)  # so both loads have the rate that the subject can afford
+    # The sparse load reads at the rate of the steady load, which fitting has made affordable for the subject.
+    read_every_ns = plan.load_ns * len(nodes) // len(steady)
     sparse = SparseLoad(objects, nodes, round_ns=round_ns, read_every_ns=read_every_ns, to_leader=to_leader)
     for episode in episodes:
         random = stream(plan.seed, "sparse load", episode.number)
-        (load,) = random.choices(list(LOADS), list(LOADS.values()))
+        (load,) = random.choices(list(LOAD_WEIGHTS), list(LOAD_WEIGHTS.values()))
         if episode.case.group == "catch-up":
             sparse.backlog(episode, random)
         elif load == "one write":
@@ -80,11 +100,15 @@ def _load(plan: Plan, episodes: Sequence[Episode], round_ns: int, *, to_leader: 
         else:
             operations += [operation for operation in steady if episode.begin_ns <= operation.at_ns < episode.end_ns]
     first_id = max(operation.id for operation in plan.operations) + 1
-    return [*operations, *(replace(operation, id=id) for id, operation in enumerate(sparse.operations, first_id))]
+    renumbered = [replace(operation, id=id) for id, operation in enumerate(sparse.operations, first_id)]
+    return [*operations, *renumbered]
 
 
 def _with_operations(plan: Plan, operations: Sequence[PlannedOperation]) -> Plan:
-    """Keep those within the load.  An object without operations goes, because each costs reads after the heal."""
+    """Return the plan with those of `operations` that start before the load ends, and with a deadline for them.
+
+    An object without operations is dropped, because each object costs final reads.
+    """
     in_load = [operation for operation in operations if operation.at_ns < plan.load_ns]
     in_load.sort(key=attrgetter("at_ns", "id"))
     used = {operation.object for operation in in_load}

@@ -1,4 +1,8 @@
-"""Leaves the optional actions that an adapter lacks, or that the subject file gives up, out of a plan."""
+"""Removes the operations of optional actions, such as `cas`, that the subject does not have.
+
+An action is absent if the adapter has no method for it, or if the subject file lists it under `unclaimed`.  `plan_for`
+applies this step to every plan.
+"""
 
 from __future__ import annotations
 
@@ -12,27 +16,31 @@ from harness.subjects.subject import Subject, not_claimed
 
 
 def without_absent_actions(plan: Plan, subject: Subject) -> Plan:
-    """The other operations keep their times, so the subject gets the load that it would get beside the refusals."""
-    absent = _absent(subject)
+    """Return the plan without the operations of absent actions, and with a note for each such action.
+
+    The other operations keep their times.  So the subject gets the same load as if it had refused the absent actions.
+    """
+    absent = _reasons_by_absent_action(subject)
     if not absent:
         return plan
     operations = plan.operations
-    wanted = {operation.action for operation in operations}
-    if "cas" in absent and any(operation.chained for operation in operations):  # a chain sends writes as `cas`
-        wanted.add("cas")
+    planned_actions = {operation.action for operation in operations}
+    if "cas" in absent and any(operation.chained for operation in operations):  # a chained write is sent as a `cas`
+        planned_actions.add("cas")
         operations = tuple(replace(operation, chained=UNSET) for operation in operations)
-    left_out = tuple(sorted(absent.keys() & wanted))
-    kept = tuple(operation for operation in operations if operation.action not in left_out)
-    notes = [f"no {action}: {absent[action]}" for action in left_out]
-    return replace(plan, operations=kept, absent_actions=left_out, fitted=(*plan.fitted, *notes))
+    dropped = tuple(sorted(absent.keys() & planned_actions))
+    kept = tuple(operation for operation in operations if operation.action not in dropped)
+    notes = [f"no {action}: {absent[action]}" for action in dropped]
+    return replace(plan, operations=kept, absent_actions=dropped, fitted=(*plan.fitted, *notes))
 
 
-def _absent(subject: Subject) -> dict[str, str]:
-    """Return the reason by action."""
-    given_up: set[str] = set(OPTIONAL_ACTIONS).intersection(subject.unclaimed)
-    reasons = {action: not_claimed(subject, action) for action in given_up}
+def _reasons_by_absent_action(subject: Subject) -> dict[str, str]:
+    """Return each absent action, with the reason why it is absent."""
+    unclaimed: set[str] = set(OPTIONAL_ACTIONS).intersection(subject.unclaimed)
+    reasons = {action: not_claimed(subject, action) for action in unclaimed}
     if subject.kind.has_adapter:
-        loaded = [subject.on_node(role.nodes[0]) for role in subject.layout if role.load] or [subject]
-        in_each = (absent_actions(own.adapter_file, is_asyncio=own.kind.in_python) for own in loaded)
-        reasons |= dict.fromkeys(set.intersection(*in_each), "the adapter has no such method")
+        # Each role that takes load may have its own adapter.  An action is absent only if all of them lack it.
+        programs = [subject.on_node(role.nodes[0]) for role in subject.layout if role.load] or [subject]
+        absent_by_role = [absent_actions(each.adapter_file, is_asyncio=each.kind.in_python) for each in programs]
+        reasons |= dict.fromkeys(set.intersection(*absent_by_role), "the adapter has no such method")
     return reasons

@@ -1,10 +1,16 @@
-"""Sizes the load of a simulated server by what an operation has cost in this sweep.
+"""Lowers the request rate for a simulated server whose operations cost much CPU time.
 
-The bundled campaigns have the rates that suit the reference mesh.  An operation of a JVM, or one that passes five
-services, costs a hundred times as much.  A sweep would then spend its time on load, and try few faults.
+The rates in the bundled campaigns suit the reference mesh.  An operation on a JVM, or one that passes through five
+services, costs a hundred times as much.  A sweep would then spend its time on load, and try few faults.  So the sweep
+measures the CPU time per operation (`operation_s`), and `plan_for` uses it to cap the rate of later runs.  For example,
+at 10 ms per operation a campaign gets at most 15 operations a second.
 
-A swarm may cost more, because its bugs need requests that meet.  The opening stays as it is, because its runs are the
-evidence for the claims.  So does a load whose clients race, and a campaign that does not fit itself.
+A swarm (a campaign with random faults) may cost more, because its bugs need concurrent requests.  These keep their
+rate:
+
+- the short runs at the start of a sweep (`fit.opening`), because they are the evidence for the subject's claims;
+- a load whose clients race each other (`closed` or `lockstep`);
+- a campaign without `fit.enabled`.
 """
 
 from __future__ import annotations
@@ -15,26 +21,31 @@ from harness.plan.campaign import Campaign
 from harness.plan.commands import DRIVER_EVERY_NS, PARALLEL_CLIENTS
 from harness.plan.limits import SECOND
 
-LOAD_COST_S, SWARM_LOAD_COST_S = 0.15, 0.6
-"""What a second of load may cost, in seconds of CPU time."""
+LOAD_COST_S = 0.15
+"""The CPU time that one second of load may cost."""
+SWARM_LOAD_COST_S = 0.6
+"""The same limit for a swarm."""
 RATE_MIN = 10.0
-"""With fewer operations a second, a short fault would meet none."""
+"""The lowest rate, in operations a second.  Below it, a short fault would meet no operation."""
 COMMANDS_SLOWDOWN_MAX = 3.0
 COMMANDS_RATE = PARALLEL_CLIENTS * SECOND / DRIVER_EVERY_NS
+"""The rate at which a subject's test commands start, unless they are slowed down."""
 
 
 def _affordable_rate(campaign: Campaign, operation_s: float) -> float | None:
+    """Return how many operations a second the run can afford, or None if no limit applies."""
     if not operation_s or not campaign.fit.enabled or campaign.fit.opening:
         return None
     return (SWARM_LOAD_COST_S if campaign.is_swarm else LOAD_COST_S) / operation_s
 
 
 def with_affordable_load(campaign: Campaign, operation_s: float) -> Campaign | None:
-    """Return None if the campaign stays as it is."""
+    """Return the campaign with all rates scaled down to the affordable total, or None if it needs no change."""
     affordable = _affordable_rate(campaign, operation_s)
     if affordable is None or any(spec.closed or spec.lockstep for spec in campaign.workloads):
         return None
-    rate, rate_max = sum(spec.rate for spec in campaign.workloads), max(affordable, RATE_MIN)
+    rate = sum(spec.rate for spec in campaign.workloads)
+    rate_max = max(affordable, RATE_MIN)
     if rate <= rate_max:
         return None
     workloads = tuple(replace(spec, rate=spec.rate * rate_max / rate) for spec in campaign.workloads)
@@ -42,7 +53,7 @@ def with_affordable_load(campaign: Campaign, operation_s: float) -> Campaign | N
 
 
 def slowdown_of_commands(campaign: Campaign, operation_s: float) -> float:
-    """Return how many times longer the clients wait between two test commands."""
+    """Return the factor for the pause between two test commands, for a subject whose load is such commands."""
     affordable = _affordable_rate(campaign, operation_s)
     if affordable is None:
         return 1.0

@@ -1,10 +1,14 @@
-"""Fits a campaign of the opening, so that one short run touches each type that the subject claims.
+"""Adapts the campaigns of the *opening*: the short runs with which a sweep first touches each claim of the subject.
 
-On real nodes a run costs its length, so the load is dense.  In the simulator a run costs its operations.  There the
-load has only a share of them, in a few bursts.  Within a burst it is as dense as written, so clients still race.
+`plan_for` calls `for_each_type`, so that a single run loads every data type that the subject has.
 
-The clients send as fast as they get answers.  That may take every processor of a small machine, so a full machine does
-not make these runs unknown.  A node that wastes CPU time shows only in the later campaigns.
+Most of these campaigns have a *closed* load: each client sends its next request as soon as it has an answer.  On real
+nodes, a run costs its length in time, so this dense load is used as written.  In the simulator, a run costs CPU time
+per operation.  There it gets only an eighth of the operations, which `in_bursts` packs into a few bursts.  Within a
+burst the load is as dense as written, so the clients still race.
+
+A closed load may use all CPUs of a small machine.  So a saturated machine does not make these runs unknown, and a node
+that wastes CPU time shows only in later campaigns.
 """
 
 from __future__ import annotations
@@ -21,72 +25,81 @@ from harness.subjects.claims import RESETS_RUN, shows_a_second_effect
 from harness.subjects.subject import Subject
 
 SIMULATED_SHARE = 0.125
-"""The share of the operations that a simulated run has, and the share of its time that the bursts take."""
+"""The share of the operations that a simulated run keeps, and the share of its time that the bursts take."""
 BURSTS = 4
 CLIENT_RATE_MIN = 2.0
-"""However many types share the load, each client may send so many operations a second, and so gets to each action."""
+"""The lowest rate of a client, however many types share the load.  It lets a client reach every action."""
 FEW_TYPES = 3
-"""With more types than these, each type has only one client for each node."""
+"""Up to this many types get the full number of clients or the full rate.  More types must share."""
 
 
 def for_each_type(campaign: Campaign, subject: Subject, *, simulated: bool) -> Campaign:
-    """Return the campaign with each workload once for each type of the subject.  The types share the rate.
+    """Return the campaign with a copy of each workload for each type of the subject.  The copies share the rate.
 
-    Only a closed load is changed so, and that of RESETS_RUN.  Any other was written for its types and rates.
+    This applies only to a closed load, and to the campaign that tests connection resets.  Any other campaign was
+    written for its own types and rates.
     """
     types = subject.workloads
     if campaign.is_bundled and campaign.name == RESETS_RUN:
-        return _for_types_with_one_effect(campaign, subject)
+        return _for_non_idempotent_types(campaign, subject)
     if not types or not is_dense(campaign):
         return campaign
     share = 1 / len(types)
     if simulated:
         share *= SIMULATED_SHARE
-    written = campaign.workloads
-    if len(types) > FEW_TYPES:
-        written = tuple(replace(spec, clients=campaign.cluster.nodes) for spec in written)
+    specs = campaign.workloads
+    if len(types) > FEW_TYPES:  # each type then gets only one client per node
+        specs = tuple(replace(spec, clients=campaign.cluster.nodes) for spec in specs)
     workloads = tuple(
-        as_type(_slower(spec, share), name, workload, load_s=campaign.load_s)
-        for spec in written
+        as_type(_with_rate_share(spec, share), name, workload, load_s=campaign.load_s)
+        for spec in specs
         for name, workload in types.items()
     )
-    faults = tuple(_after_writes_of_each(spec, len(types)) for spec in campaign.faults)
+    faults = tuple(_with_scaled_trigger(spec, len(types)) for spec in campaign.faults)
     return replace(campaign, workloads=workloads, faults=faults, fit=replace(campaign.fit, keep_types=tuple(types)))
 
 
-def _for_types_with_one_effect(campaign: Campaign, subject: Subject) -> Campaign:
-    """Each type gets the whole rate if there are few, because a reset shows a wrong retry only if it hits a write."""
+def _for_non_idempotent_types(campaign: Campaign, subject: Subject) -> Campaign:
+    """Return the campaign for connection resets, with the types in which a write that is applied twice shows.
+
+    A reset exposes an unsafe retry only if it hits a write.  So each type gets the full rate, unless there are many.
+    """
     types = {name: workload for name, workload in subject.workloads.items() if shows_a_second_effect(name, subject)}
     if not types:
         return campaign
     share = min(1.0, FEW_TYPES / len(types))
     workloads = tuple(
-        as_type(_slower(spec, share), name, workload, load_s=campaign.load_s)
+        as_type(_with_rate_share(spec, share), name, workload, load_s=campaign.load_s)
         for spec in campaign.workloads
         for name, workload in types.items()
     )
     return replace(campaign, workloads=workloads, fit=replace(campaign.fit, keep_types=tuple(types)))
 
 
-def _after_writes_of_each(spec: FaultSpec, types: int) -> FaultSpec:
-    """Let a fault that counts acknowledged writes wait for as many of each type, so that each action gets its turn."""
+def _with_scaled_trigger(spec: FaultSpec, type_count: int) -> FaultSpec:
+    """Scale a trigger such as "after 5 acknowledged writes" by the number of types, so that every action runs first."""
     if spec.after is None or spec.after.after != "acknowledge":
         return spec
-    return replace(spec, after=replace(spec.after, count=spec.after.count * types))
+    return replace(spec, after=replace(spec.after, count=spec.after.count * type_count))
 
 
 def is_dense(campaign: Campaign) -> bool:
-    """Whether all clients send as fast as they get answers.  On a small machine, that takes every processor."""
+    """Return whether the whole load is closed, so that all clients send as fast as they get answers."""
     return bool(campaign.workloads) and all(spec.closed for spec in campaign.workloads)
 
 
-def _slower(spec: WorkloadSpec, share: float) -> WorkloadSpec:
-    least = min(spec.rate, CLIENT_RATE_MIN * (spec.clients or 1))
-    return replace(spec, rate=max(spec.rate * share, least))
+def _with_rate_share(spec: WorkloadSpec, share: float) -> WorkloadSpec:
+    """Return the workload with `share` of its rate, but not below CLIENT_RATE_MIN for each client."""
+    rate_min = min(spec.rate, CLIENT_RATE_MIN * (spec.clients or 1))
+    return replace(spec, rate=max(spec.rate * share, rate_min))
 
 
 def in_bursts(plan: Plan) -> Plan:
-    """Return the plan with its closed load moved into bursts.  The last burst ends where the load did."""
+    """Return the plan with its closed load compressed into BURSTS bursts.
+
+    The load is divided into equal periods, and the operations of each period move towards its end.  So the last burst
+    ends where the load did.
+    """
     end_ns = max((operation.at_ns for operation in plan.operations if operation.closed), default=0)
     period_ns = end_ns // BURSTS + 1
 

@@ -1,4 +1,18 @@
-"""Puts the load of a bundled campaign on another type of object."""
+"""Moves a workload of a bundled campaign to another data type.
+
+A campaign may load a set, while the subject has only a lock or a queue.  Changing the name of the type is not enough,
+because each type needs its own number of objects, rate and mix of actions to expose bugs.  `as_type` sets these.  Its
+callers are `Fitting`, which replaces the types that a subject lacks, and the steps that choose types themselves.
+
+The rules depend on these properties of the new type's `Workload`:
+
+    owned        each key is written by only one node, its owner
+    turn         a client takes the object and gives it back, as with a lock
+    sessions     the checker judges what each client sees over time
+    nameless     a request names no object, as a transaction names its own keys
+    drains       the final reads empty the object, as with a queue
+    background   a write is only accepted, and a worker carries it out later
+"""
 
 from __future__ import annotations
 
@@ -9,41 +23,50 @@ from harness.plan.custom import workload_named
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Workload
 
-REMOVES = 0.3
-"""The share of removes if a type with removes stands in for a type without."""
-LARGE_REGISTERS, LARGE_REGISTER_BYTES = 24, 8000
-"""These stand in for a set of large values.  They are few, because each is read within the deadline."""
+REMOVES_SHARE = 0.3
+"""The largest share of removes that a workload gains if its new type has removes."""
+LARGE_REGISTERS = 24
+"""How many registers replace a set of large values.  They are few, because each must be read within the deadline."""
+LARGE_REGISTER_BYTES = 8000
 LARGE_KEY_BYTES = 16_000
-"""If owned keys stand in for a set of large values.  A few of an owner's keys then fill the largest datagram."""
+"""The size of a large value on an owned key.  A few keys of one owner then fill the largest datagram."""
 KEYS_PER_NODE = 12
-"""If owned keys stand in for a type.  Some of so many are not written again after a fault, which would hide a loss."""
-TURNS_RATE = 60.0
-"""If a lock stands in for a type, each node has one client.  Many slow ones would each hold it for most of the run."""
-SESSION_KEYS, SESSION_RATE, SESSION_READS = 6, 60.0, 0.7
-"""If a type with sessions stands in.  A client must read an effect, and then its cause under another key, while the
-cause is still on its way.  So each node has one busy client that mostly reads.  Slow clients would see little."""
-STEP_READS = 0.5
-"""The share of reads among the steps of transactions.  A fractured read needs two writes as much as two reads."""
+"""The number of owned keys.  With this many, some are not overwritten after a fault, so a loss stays visible."""
+LOCK_RATE = 60.0
+"""The lowest rate for a lock, which gets one client per node.  Many slow clients would each hold it too long."""
+SESSION_KEYS = 6
+SESSION_RATE = 60.0
+SESSION_READS = 0.7
+"""The share of reads for a type with sessions.
+
+To see an anomaly, a client must read an effect, and then its cause under another key, while the cause is still in
+flight.  So each node has one busy client that mostly reads.
+"""
+TRANSACTION_READS = 0.5
+"""The share of reads within transactions.  A fractured read needs two writes as much as it needs two reads."""
 SESSION_OPERATIONS = 1000
-"""A long campaign gets no more operations than these, unless it was written with more."""
-BACKGROUND_RATE, BACKGROUND_OPERATIONS, BACKGROUND_READS = 20.0, 150, 0.2
-"""The limits if workers do the writes later.  A worker may do one job a second, and the run must wait for them all."""
+"""In a long campaign, the rate for sessions is raised only up to this total of operations."""
+BACKGROUND_OPERATIONS = 150
+"""The most operations on types with background jobs.  A worker may do one job a second, and the run waits for all."""
+BACKGROUND_RATE = 20.0
+BACKGROUND_READS = 0.2
+"""The largest share of reads for such a type."""
 
 
 def as_type(spec: WorkloadSpec, name: str, workload: Workload, *, load_s: float) -> WorkloadSpec:
-    """Return the load of `spec` for the type `name`, which `workload` describes.  The load lasts `load_s`."""
+    """Return `spec` adapted to the type `name`, which `workload` describes.  `load_s` is the length of the load."""
     if spec.value_bytes and (workload.linearizable or workload.sessions):
         spec = replace(spec, objects=LARGE_REGISTERS, value_bytes=max(spec.value_bytes, LARGE_REGISTER_BYTES))
-    elif name not in WORKLOADS:
-        spec = replace(spec, objects=_objects(workload))
+    elif name not in WORKLOADS:  # the reference mesh's own types keep the campaign's number of objects
+        spec = replace(spec, objects=_object_count(workload))
     if spec.value_bytes and workload.owned:
         spec = replace(spec, value_bytes=max(spec.value_bytes, LARGE_KEY_BYTES))
     if workload.turn:
-        spec = replace(spec, clients=None, rate=max(spec.rate, TURNS_RATE))
-    is_light = spec.rate <= SESSION_RATE and not (spec.closed or spec.value_bytes)  # a heavy load is a campaign's point
-    if workload.sessions and is_light:
+        spec = replace(spec, clients=None, rate=max(spec.rate, LOCK_RATE))
+    is_light = spec.rate <= SESSION_RATE and not (spec.closed or spec.value_bytes)
+    if workload.sessions and is_light:  # a heavy load is the purpose of its campaign, so it stays
         rate = max(spec.rate, min(SESSION_RATE, SESSION_OPERATIONS / load_s))
-        reads = STEP_READS if workload.nameless else SESSION_READS
+        reads = TRANSACTION_READS if workload.nameless else SESSION_READS
         spec = replace(spec, clients=None, rate=rate, reads=max(spec.reads, reads))
     if workload.background:
         rate = min(spec.rate, BACKGROUND_RATE)
@@ -51,12 +74,12 @@ def as_type(spec: WorkloadSpec, name: str, workload: Workload, *, load_s: float)
         spec = replace(spec, rate=rate, reads=spec.reads if only_reads else min(spec.reads, BACKGROUND_READS))
     removes = 0.0
     if workload.removes:
-        removes = spec.removes or min(REMOVES, (1 - spec.reads) / 2)
+        removes = spec.removes or min(REMOVES_SHARE, (1 - spec.reads) / 2)
     return replace(spec, type=name, removes=removes, keys=spec.keys if workload.draws_keys else None)
 
 
-def with_bearable_load(campaign: Campaign) -> Campaign:
-    """Let the workloads whose writes are done in the background share BACKGROUND_OPERATIONS."""
+def with_capped_background_load(campaign: Campaign) -> Campaign:
+    """Return the campaign with at most BACKGROUND_OPERATIONS operations on all types with background jobs."""
     background = [spec for spec in campaign.workloads if workload_named(spec.type).background]
     operations = sum(spec.rate for spec in background) * (campaign.load_s - campaign.load.quiet_s)
     if operations <= BACKGROUND_OPERATIONS:
@@ -66,11 +89,12 @@ def with_bearable_load(campaign: Campaign) -> Campaign:
     return replace(campaign, workloads=tuple(slower))
 
 
-def _objects(workload: Workload) -> int:
+def _object_count(workload: Workload) -> int:
+    """Return how many objects a workload of this type gets."""
     if workload.owned:
         return KEYS_PER_NODE
     if workload.drains:
-        return 2  # the load takes nothing out of the second, so no timeout can excuse a loss there
+        return 2  # the load never dequeues from the second, so no timed-out dequeue can explain a loss there
     if workload.sessions and not workload.nameless:  # a transaction names its own keys
         return SESSION_KEYS
     return 1

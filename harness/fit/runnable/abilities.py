@@ -1,4 +1,12 @@
-"""Asks a backend which faults it can do to a subject.  These questions do not ask whether a run could start here."""
+"""Asks a backend which faults it can inject into a subject.
+
+A *capability* is one thing that a backend may be able to do, such as "kill-wipe" or "latency".  A backend's `Support`
+maps each capability to the reason why it is impossible, or to None if it is possible.  This module compares that with
+what a plan needs.  An impossible fault that is required stops the run (`capability_obstacles`), and any other is
+skipped (`skipped_faults`).
+
+These functions do not ask whether a run could start on this machine at all.  `obstacles.py` adds that.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +26,20 @@ from harness.subjects.subject import Subject
 
 @cache
 def probe_plan(transport: Transport, wiring: Wiring = "direct") -> Plan:
-    """Return a plan that rules out faults only by its wiring, with which to ask a backend for its support."""
+    """Return a minimal plan, with which to ask a backend for its support before the real plan exists.
+
+    Only its transport and its wiring (direct, or through a relay) rule out any fault.
+    """
     cluster = Cluster(nodes=1, transports=(transport,), wiring=wiring)
     campaign = Campaign(name="probe", shows="-", cluster=cluster, workloads=(WorkloadSpec(type="gcounter", rate=1),))
     return compile_campaign(campaign, 0, source="probe")
 
 
 def support_by_kind(backend: str, subject: Subject, transport: Transport) -> Support:
-    """Return each kind of fault, such as "skew".  It is possible if one of its capabilities is, with any wiring."""
+    """Return the support by kind of fault, such as "skew", instead of by capability.
+
+    A kind is possible if any of its capabilities is possible, with either wiring.
+    """
     direct = BACKENDS[backend].support(probe_plan(transport, "direct"), subject)
     relayed = BACKENDS[backend].support(probe_plan(transport, "relayed"), subject)
     capabilities = [name for name in direct if name != "trigger"]  # a trigger starts a fault, and is no kind of fault
@@ -37,7 +51,7 @@ def support_by_kind(backend: str, subject: Subject, transport: Transport) -> Sup
 
 
 def capability_obstacles(plan: Plan, backend: str, subject: Subject) -> list[str]:
-    """Return the reasons against the capabilities that the plan and its required faults need."""
+    """Return why the backend cannot do what the plan and its required faults need.  The list is empty if it can."""
     support = BACKENDS[backend].support(plan, subject)
     obstacles = _reasons_against(plan.requires, support)
     for fault in plan.faults:
@@ -47,7 +61,7 @@ def capability_obstacles(plan: Plan, backend: str, subject: Subject) -> list[str
 
 
 def skipped_faults(plan: Plan, backend: str, subject: Subject) -> list[tuple[PlannedFault, str]]:
-    """Return the faults that are impossible but not required, each with its reasons.  A run leaves them out."""
+    """Return the optional faults that are impossible, each with its reasons.  A run leaves them out."""
     support = BACKENDS[backend].support(plan, subject)
     skipped = []
     for fault in plan.faults:
@@ -57,6 +71,7 @@ def skipped_faults(plan: Plan, backend: str, subject: Subject) -> list[tuple[Pla
 
 
 def without_skipped(plan: Plan, skipped: Iterable[tuple[PlannedFault, str]]) -> Plan:
+    """Return the plan without the faults that `skipped_faults` has listed."""
     skipped_ids = {fault.id for fault, _ in skipped}
     return replace(plan, faults=tuple(fault for fault in plan.faults if fault.id not in skipped_ids))
 

@@ -1,6 +1,10 @@
-"""Finds the changes of a subject file, or of the backend, with which the most skipped campaigns could run.
+"""Suggests changes to the subject file, or another backend, with which skipped campaigns could run.
 
-Each change is tried on a copy of the subject.  So a change is proposed only if it helps this subject on this machine.
+A sweep prints these suggestions at its end, and so does the list of campaigns.  An example is: 'if its nodes can name
+their leader, add "leader" to offers in subject.toml'.
+
+Each candidate change is tried on a copy of the subject.  So a change is suggested only if it helps this subject on this
+machine.
 """
 
 from __future__ import annotations
@@ -27,6 +31,7 @@ OFFERS: dict[Offer, str] = {
     "clock": "if it should survive wrong clocks",
     "compaction": "if it can compact its log",
 }
+"""The entries of `offers` that may be suggested, each with the condition under which the user should add it."""
 TOLERANCES: dict[Tolerated, str] = {
     "kills": "if it should survive restarts",
     "duplicates": "if it should survive duplicated messages",
@@ -34,35 +39,39 @@ TOLERANCES: dict[Tolerated, str] = {
     "lost-disks": "if it should survive the loss of a disk",
     "leaves": "if it should survive the loss of a node for good",
 }
-"""The other words of `tolerates` are for the few systems whose authors look for them, such as "byzantine"."""
+"""The same for `tolerates`.  Entries such as "byzantine" are left out: the few who need them look for them."""
 
 
 class Improvement(NamedTuple):
+    """One suggestion for the user."""
+
     advice: str
     campaigns: list[str]
     """The skipped campaigns that can then run."""
 
 
 class _Change(NamedTuple):
+    """A candidate change: its advice, and the target as it would be afterwards."""
+
     advice: str
-    where: RunTarget
+    target: RunTarget
     improves_others: bool = False
-    """Whether the campaigns that already run gain, too.  Such a change comes first."""
+    """Whether the campaigns that already run gain, too.  Such a change is suggested first."""
 
 
-def find_improvements(skipped: Iterable[Path], where: RunTarget) -> list[Improvement]:
+def find_improvements(skipped: Iterable[Path], target: RunTarget) -> list[Improvement]:
     """Return the changes that let some of the `skipped` campaigns run, the best first.  Raises BadInput."""
-    changes = list(_changes(where))
-    if not changes and not advice_on_hooks(where.subject):
+    changes = list(_candidate_changes(target))
+    if not changes and not advice_on_hooks(target.subject):
         return []
     campaigns = [read_campaign(path) for path in skipped]
-    plans = [plan_for(campaign, 0, where, source=campaign.name, outline=True) for campaign in campaigns]
+    plans = [plan_for(campaign, 0, target, source=campaign.name, outline=True) for campaign in campaigns]
     ranked = []
     for change in changes:
-        changed = change.where
+        changed = change.target
         names = []
         for campaign, plan in zip(campaigns, plans, strict=True):
-            # Fitting is costly, so the plan for the unchanged subject decides whether a campaign is fitted again.
+            # Fitting is costly.  So first check the existing plan against the changed target, as a cheap filter.
             if plan_obstacles(plan, changed.backend, changed.subject):
                 continue
             if not campaign_obstacles(campaign, changed, source=campaign.name):
@@ -71,24 +80,29 @@ def find_improvements(skipped: Iterable[Path], where: RunTarget) -> list[Improve
             ranked.append(((change.improves_others, len(names)), Improvement(change.advice, names)))
     ranked.sort(key=lambda entry: entry[0], reverse=True)
     found = [improvement for _, improvement in ranked]
-    with_lies = [campaign.name for campaign, plan in zip(campaigns, plans, strict=True) if _needs_lies(plan)]
-    if with_lies and (advice := advice_on_hooks(where.subject)):  # first, because it concerns what the file claims
-        found.insert(0, Improvement(advice, with_lies))
+    forging_campaigns = [
+        campaign.name for campaign, plan in zip(campaigns, plans, strict=True) if _forges_messages(plan)
+    ]
+    advice = advice_on_hooks(target.subject)
+    if forging_campaigns and advice:  # it comes first, because it concerns a claim that the file already makes
+        found.insert(0, Improvement(advice, forging_campaigns))
     return found
 
 
-def _needs_lies(plan: Plan) -> bool:
+def _forges_messages(plan: Plan) -> bool:
+    """Return whether the plan forges messages, for which the subject must provide hooks."""
     return "lie" in plan.requires or bool(liar_seats(plan.faults))
 
 
-def _changes(where: RunTarget) -> Iterator[_Change]:
-    subject = where.subject
+def _candidate_changes(target: RunTarget) -> Iterator[_Change]:
+    """Yield each change that is worth a try.  The reference mesh has no subject file, and so gets none."""
+    subject = target.subject
     if subject.file is None:
         return
     kind, file = subject.kind, subject.file.name
 
     def with_subject(**fields: object) -> RunTarget:
-        return replace(where, subject=replace(subject, **fields))
+        return replace(target, subject=replace(subject, **fields))
 
     for offer, condition in OFFERS.items():
         is_leader = offer == "leader"
@@ -96,14 +110,14 @@ def _changes(where: RunTarget) -> Iterator[_Change]:
             continue
         advice = f'{condition}, add "{offer}" to offers in {file}'
         yield _Change(advice, with_subject(offers=(*subject.offers, offer)), improves_others=is_leader)
-    for word, condition in TOLERANCES.items():
-        may_claim = kind.faults is None or word in kind.on_request
-        if may_claim and word not in subject.tolerates:
-            advice = f'{condition}, add "{word}" to tolerates in {file}'
-            yield _Change(advice, with_subject(tolerates=(*subject.tolerates, word)))
+    for tolerance, condition in TOLERANCES.items():
+        may_claim = kind.faults is None or tolerance in kind.on_request
+        if may_claim and tolerance not in subject.tolerates:
+            advice = f'{condition}, add "{tolerance}" to tolerates in {file}'
+            yield _Change(advice, with_subject(tolerates=(*subject.tolerates, tolerance)))
     if subject.claims_durability and not subject.data_files:
         advice = f"if it should notice damaged files, name them as data_files in {file}"
         yield _Change(advice, with_subject(data_files=("*",)))
-    if not has_virtual_time(where.backend) and obstacle_here("sim", subject) is None:
+    if not has_virtual_time(target.backend) and obstacle_here("sim", subject) is None:
         advice = "run it in virtual time, too, with --backend sim"
-        yield _Change(advice, replace(where, backend="sim", transport=None))
+        yield _Change(advice, replace(target, backend="sim", transport=None))

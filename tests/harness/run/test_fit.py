@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from harness.dev.mutants import planted
 from harness.fit.fit import SIMULATOR, RunTarget, fault_kinds, plan_for
-from harness.fit.replay.changed_keys import with_noted_keys
+from harness.fit.replay.changed_keys import with_recorded_keys
 from harness.fit.runnable.abilities import skipped_faults
 from harness.fit.runnable.obstacles import (
     campaign_obstacles,
@@ -168,7 +168,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
 def test_a_copy_stays_as_written_unless_it_asks_to_fit(tmp_path):
     copy, where = tmp_path / "baseline.toml", only("gset")
     copy.write_text(bundled()["baseline"].read_text())
-    as_written = with_noted_keys(replace(fitted("baseline", SIMULATOR), subject_deadline_ns=0), where.subject)
+    as_written = with_recorded_keys(replace(fitted("baseline", SIMULATOR), subject_deadline_ns=0), where.subject)
     assert plan_for(read_campaign(copy), 0, where, source="copy") == as_written
     assert campaign_obstacles(read_campaign(copy), where, source="copy") == ["mine has no orset or pncounter"]
     copy.write_text(copy.read_text() + "[fit]\nenabled = true\n")
