@@ -1,7 +1,10 @@
-"""Counts how often each action of the load has succeeded.  A type's guarantee is held only if each one has.
+"""Counts how often each action of a workload, such as `read` or `cas`, was sent and how often it succeeded.
 
-A checker of values has nothing to judge of an action that is always refused.  One run cannot tell that from bad luck,
-because a `cas` may lose each race.  So the counts of all valid runs are added up.
+A checker finds nothing wrong with an action that is always refused, so a subject whose `cas` never works would pass.
+`conclusion` therefore reports the guarantee of a data type as held only if each of its actions has succeeded.
+
+One run cannot tell a broken action from bad luck, because a `cas` may lose every race.  So each worker counts its own
+run, and the ledger adds up the counts of all valid runs.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ ERROR_CHARS_MAX = 120
 
 
 class ActionCount(msgspec.Struct, frozen=True):
-    """`error` is that of the first request that did not succeed."""
+    """The requests of one action.  `error` is that of the first request that did not succeed."""
 
     sent: int = 0
     succeeded: int = 0
@@ -33,57 +36,66 @@ class ActionCount(msgspec.Struct, frozen=True):
 
 
 ActionCounts = dict[str, dict[str, ActionCount]]
-"""By the type's name in the subject file, and then by action."""
+"""The counts by data type, as the subject file names it, and then by action."""
 
 
 def count_actions(evidence: Evidence) -> ActionCounts:
-    """An optional action that the subject lacks is not counted, nor are its requests that a fault has cut off."""
+    """Count the client requests of one run.
+
+    If the subject has answered that it does not implement an action, no failed request of that action is counted, not
+    even one that a fault interrupted.
+    """
     counts: ActionCounts = {}
-    absent = {op.action for op in evidence.operations if _is_absent(op)}
+    unimplemented = {op.action for op in evidence.operations if _is_unimplemented(op)}
     for entry in evidence.header.objects:
-        is_users = is_reference(entry.workload)
-        by_action: dict[str, list[Operation]] = {}
+        is_custom_workload = is_reference(entry.workload)
+        requests_by_action: dict[str, list[Operation]] = {}
         for op in evidence.on(entry.name)[0]:
-            if op.invoke.by_client and (op.ok or op.action not in absent):
-                by_action.setdefault(op.action if is_users else _kind_of(op), []).append(op)
-        of_object = {action: _count(requests) for action, requests in by_action.items()}
-        add_actions(counts, {entry.workload if is_users else entry.type: of_object})
+            if op.invoke.by_client and (op.ok or op.action not in unimplemented):
+                requests_by_action.setdefault(op.action if is_custom_workload else _action_label(op), []).append(op)
+        object_counts = {action: _count(requests) for action, requests in requests_by_action.items()}
+        add_actions(counts, {entry.workload if is_custom_workload else entry.type: object_counts})
     return counts
 
 
 def add_actions(counts: ActionCounts, more: Mapping[str, Mapping[str, ActionCount]]) -> None:
-    for type, actions in more.items():
-        of_type = counts.setdefault(type, {})
+    """Add `more` to `counts`, in place."""
+    for type_name, actions in more.items():
+        type_counts = counts.setdefault(type_name, {})
         for action, count in actions.items():
-            of_type[action] = of_type.get(action, ActionCount()).plus(count)
+            type_counts[action] = type_counts.get(action, ActionCount()).plus(count)
 
 
 def why_untested(counts: ActionCounts, types: tuple[str, ...]) -> str:
-    """Name an action of these types that has never succeeded.  Return "" if there is none."""
-    for type in types:
-        for action, count in sorted(counts.get(type, {}).items()):
+    """Return a message about the first action of these types that has never succeeded, or "" if there is none."""
+    for type_name in types:
+        for action, count in sorted(counts.get(type_name, {}).items()):
             if not count.succeeded:
-                words = f'no {action} succeeded in {counted(count.sent, "request")}; clients got "{count.error}"'
+                reason = f'no {action} succeeded in {counted(count.sent, "request")}; clients got "{count.error}"'
                 if action in OPTIONAL_ACTIONS:
-                    words += f'. If the system has no {action}, write unclaimed = ["{action}"] in the subject\'s file'
-                return words if len(types) == 1 else f"{type}: {words}"
+                    reason += f'. If the system has no {action}, write unclaimed = ["{action}"] in the subject file'
+                return reason if len(types) == 1 else f"{type_name}: {reason}"
     return ""
 
 
-def _is_absent(op: Operation) -> bool:
-    """Whether the subject has answered that it has no such action.  Any other refusal may be a bug."""
+def _is_unimplemented(op: Operation) -> bool:
+    """Return whether the subject answered that it has no such action.  Any other refusal may be a bug."""
     error = "" if op.ok else op.complete.error or ""
     return error == no_method(op.action) or (op.action in OPTIONAL_ACTIONS and is_not_supported(error))
 
 
-def _kind_of(op: Operation) -> str:
-    """A store may serve some transactions, and refuse all those that its isolation is about."""
+def _action_label(op: Operation) -> str:
+    """Return the name under which an operation is counted.
+
+    Transactions are split into read-only, single-key and multi-key ones.  Otherwise a store could pass by serving the
+    simple ones, and refusing all those that put its isolation to the test.
+    """
     if op.action != TXN:
         return op.action
-    keys = len(set(written_keys(op.value)))
-    if keys == 0:
+    key_count = len(set(written_keys(op.value)))
+    if key_count == 0:
         return f"{TXN} that only reads"
-    return f"{TXN} that writes {'one key' if keys == 1 else 'several keys'}"
+    return f"{TXN} that writes {'one key' if key_count == 1 else 'several keys'}"
 
 
 def _count(requests: list[Operation]) -> ActionCount:

@@ -1,4 +1,8 @@
-"""What the Byzantine nodes of a run have done.  The row of their claim says that, because "held" means no more."""
+"""Lists the attacks that the Byzantine nodes of a run carried out, for the summary of the claim `byzantine`.
+
+That claim has held only against the attacks that were tried.  So its row in the summary names them, for example as
+"twins only; signatures not tested".  A worker calls `attacks_in` for each run, and `conclusion` describes the union.
+"""
 
 from __future__ import annotations
 
@@ -16,29 +20,32 @@ from harness.run.execution import Result
 
 WRONG_KEY, UNKNOWN_KEY, SIGNED_LIES = "a wrong key", "an unknown sender", "signed lies"
 STRATEGY = "strategy "
-"""Begins the name of a strategy of the reference mesh.  A row only counts these."""
-TEST_SIGNATURES = (
+"""The prefix for an attack strategy of the reference mesh.  The summary counts these, and does not name them."""
+SIGNATURE_ATTACKS = (
     WRONG_KEY,
     SIGNED_LIES,
     signer.WORDS["bad-signature"],
     *(STRATEGY + name for name in ("bad-signature", "forge", "bad-commits", "bad-vote", "forged-votes")),
 )
-"""An altered frame is not among them, because a transport with TLS drops it before the subject sees it."""
+"""The attacks that test whether the subject verifies signatures.  An altered frame is not among them, because a
+transport with TLS drops it before the subject sees it."""
 
 
 def attacks_in(result: Result) -> list[str]:
+    """Return the sorted names of the attacks that took effect in a run."""
     hits = hits_on_subject(result.verdict)
     effective = (planned for planned in result.plan.faults if hits.get(planned.id))
     return sorted({attack for planned in effective for attack in _attacks_of(planned, result)})
 
 
 def _attacks_of(planned: PlannedFault, result: Result) -> Iterator[str]:
+    """Yield the name of the attack that a fault is, or nothing for a fault that is not Byzantine."""
     match planned.fault:
         case Twins():
             yield "twins"
         case WrongKey():
-            proofs = (event.evidence for _, event in result.evidence.faults if event.fault == planned.id)
-            yield UNKNOWN_KEY if any(UNDER_OWN_NAME in proof for proof in proofs) else WRONG_KEY
+            event_evidence = (event.evidence for _, event in result.evidence.faults if event.fault == planned.id)
+            yield UNKNOWN_KEY if any(UNDER_OWN_NAME in evidence for evidence in event_evidence) else WRONG_KEY
         case signer.Signer(lie=lie):
             yield signer.WORDS[lie]
         case Byzantine(strategy=strategy):
@@ -49,13 +56,13 @@ def _attacks_of(planned: PlannedFault, result: Result) -> Iterator[str]:
             yield SIGNED_LIES
 
 
-def attack_words(attacks: Collection[str]) -> str:
-    """Return for example "twins only; signatures not tested".  Return "" without attacks."""
+def describe_attacks(attacks: Collection[str]) -> str:
+    """Return a phrase such as "twins only; signatures not tested", or "" if there were no attacks."""
     if not attacks:
         return ""
     named = [attack for attack in attacks if not attack.startswith(STRATEGY)]
     if strategies := len(attacks) - len(named):
         named.append(f"{strategies} of the mesh's strategies")
-    if any(attack in TEST_SIGNATURES for attack in attacks):
+    if any(attack in SIGNATURE_ATTACKS for attack in attacks):
         return ", ".join(named)
     return f"{', '.join(named)} only; signatures not tested"

@@ -1,8 +1,8 @@
-"""Writes the conclusion of a search as a JUnit file, which CI servers show as tests.
+"""Writes the conclusion of a search as a JUnit XML file, for the option `--junit`.  CI servers show it as tests.
 
-Each claim, each campaign and each check is a test case.  What has failed is a `failure`, and what is unknown is an
-`error`.  So the file has one of these exactly if the search has not passed.  A failure has the sentence of its anomaly,
-and its schedule.  An accepted bug is a skipped test.
+Each claim, campaign and check is a test case, and one more case stands for the search as a whole.  A failed case has a
+`failure` element, with the description of its anomaly and its schedule.  An unknown case has an `error` element.  So
+the file has one of these two exactly if the search did not pass.  An accepted bug is a skipped test.
 """
 
 from __future__ import annotations
@@ -14,17 +14,17 @@ from xml.etree import ElementTree
 
 from harness.outcome.conclusion import ClaimRow, Reason, conclude
 from harness.outcome.ledger import CampaignTally, Ledger
-from harness.outcome.words import accepted_words
+from harness.outcome.words import describe_accepted
 from harness.support.errors import BadInput
 from harness.support.output import plain
 
 
 def write_junit(path: Path | None, ledger: Ledger, *, subject: str, seconds: float) -> None:
-    """Do nothing without a `path`.  Raises BadInput."""
+    """Write the file, or do nothing if `path` is None.  `seconds` is the duration of the search.  Raises BadInput."""
     if path is None:
         return
     document = ElementTree.Element("testsuites")
-    document.append(_suite(ledger, subject, seconds))
+    document.append(_build_suite(ledger, subject, seconds))
     ElementTree.indent(document)
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -34,36 +34,38 @@ def write_junit(path: Path | None, ledger: Ledger, *, subject: str, seconds: flo
 
 
 class _Failure(NamedTuple):
+    """The details of a failed test case: a description of its anomaly, and the lines of its schedule."""
+
     sentence: str = ""
     schedule: Sequence[str] = ()
 
 
 def _failure_in(name: str, ledger: Ledger) -> _Failure:
-    """`name` is that of a campaign or of a check."""
+    """Return the details for the campaign or check `name`.  They are empty if it has not failed."""
     first = ledger.campaigns.get(name, CampaignTally()).first
     return _Failure(first.sentence if first is not None else "", ledger.explanations.get(name, ()))
 
 
-def _suite(ledger: Ledger, subject: str, seconds: float) -> ElementTree.Element:
+def _build_suite(ledger: Ledger, subject: str, seconds: float) -> ElementTree.Element:
     conclusion = conclude(ledger)
     reasons = conclusion.reasons
     suite = ElementTree.Element("testsuite", name=plain(subject), time=f"{seconds:.3f}")
     for row in conclusion.claims:
-        about_it = [reason for reason in reasons if reason.topic == "claim" and reason.name == row.name]
+        own_reasons = [reason for reason in reasons if reason.topic == "claim" and reason.name == row.name]
         failure = _Failure()
         if row.state == "broken" and row.counts:
-            about_it.append(Reason("failed", "claim", row.detail))
+            own_reasons.append(Reason("failed", "claim", row.detail))
             failure = _failure_in(ledger.evidence[row.name].broken_in, ledger)
-        _add_case(suite, f"{subject}.claims", row.name, about_it, failure, skipped=_why_claim_is_skipped(row))
+        _add_case(suite, f"{subject}.claims", row.name, own_reasons, failure, skipped=_why_claim_is_skipped(row))
     for name, campaign in ledger.campaigns.items():
-        about_it = [reason for reason in reasons if reason.name == name and reason.topic not in ("claim", "check")]
+        own_reasons = [reason for reason in reasons if reason.name == name and reason.topic not in ("claim", "check")]
         failure = _failure_in(name, ledger)
-        _add_case(suite, f"{subject}.campaigns", name, about_it, failure, skipped=_why_campaign_is_skipped(campaign))
+        _add_case(suite, f"{subject}.campaigns", name, own_reasons, failure, skipped=_why_campaign_is_skipped(campaign))
     for name in dict.fromkeys(check.name for check in ledger.checks):
-        about_it = [reason for reason in reasons if reason.topic == "check" and reason.name == name]
-        _add_case(suite, f"{subject}.checks", name, about_it, _failure_in(name, ledger))
+        own_reasons = [reason for reason in reasons if reason.topic == "check" and reason.name == name]
+        _add_case(suite, f"{subject}.checks", name, own_reasons, _failure_in(name, ledger))
     for file, accepted in ledger.accepted.items():
-        _add_case(suite, f"{subject}.accepted", file, [], _Failure(), skipped=accepted_words(file, accepted))
+        _add_case(suite, f"{subject}.accepted", file, [], _Failure(), skipped=describe_accepted(file, accepted))
     _add_case(suite, subject, "the search", [reason for reason in reasons if not reason.name], _Failure())
     suite.set("tests", str(len(suite)))
     for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
@@ -84,6 +86,7 @@ def _why_campaign_is_skipped(campaign: CampaignTally) -> str:
 def _add_case(
     suite: ElementTree.Element, group: str, name: str, reasons: list[Reason], failure: _Failure, *, skipped: str = ""
 ) -> None:
+    """Add a test case.  It fails if there are `reasons`, and is otherwise skipped if `skipped` has a message."""
     case = ElementTree.SubElement(suite, "testcase", classname=plain(group), name=plain(name))
     if reasons:
         tag = "failure" if any(reason.result == "failed" for reason in reasons) else "error"

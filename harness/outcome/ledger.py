@@ -1,7 +1,10 @@
-"""The outcomes of one search, added up by campaign and by claim.
+"""The ledger of a search: the outcomes of its seeds, added up by campaign and by claim.
 
-A ledger is plain data.  So pytest's workers can send theirs to the controller, and a nightly run can join those of its
-sweeps.  The order of the outcomes changes no count.
+A search first declares its campaigns and the subject's claims, with `expect` and `expect_claims`.  It then calls `add`
+with the outcome of each seed.  `harness.outcome.conclusion` derives the result from the ledger alone.
+
+A ledger is plain data, and is stored as JSON, so its field names must stay.  `merge` combines the ledgers of pytest's
+workers, of shards, or of the sweeps of a nightly run.  The order of the outcomes changes no count.
 """
 
 from __future__ import annotations
@@ -23,7 +26,10 @@ Result = Literal["passed", "unknown", "failed"]
 
 
 class UnexpectedRun(msgspec.Struct, frozen=True):
-    """`words` has its seed and its verdict, `sentence` its anomaly, and `kept` its directory."""
+    """A run with an unexpected verdict.
+
+    `words` gives its seed and verdict, `sentence` describes its anomaly, and `kept` is its directory in the store.
+    """
 
     words: str
     sentence: str = ""
@@ -31,56 +37,65 @@ class UnexpectedRun(msgspec.Struct, frozen=True):
 
 
 class AcceptedBug(msgspec.Struct, kw_only=True):
+    """A known bug that the user has accepted for `reason`, so that the runs that hit it do not fail the search."""
+
     bug: str
+    """The description of the bug."""
     reason: str
     covers: str = ""
-    """Its anomalies and faults, in words."""
+    """A description of the anomalies and faults that are accepted as this bug."""
     runs: int = 0
-    """The runs that have shown it."""
+    """The number of runs that hit it."""
     is_gone: bool = False
-    """Whether its own test has passed."""
+    """Whether the bug's own regression test has passed."""
 
 
 class CampaignTally(msgspec.Struct, kw_only=True):
+    """The counts of one campaign."""
+
     named: bool = False
-    """Whether the user has asked for this campaign by its name."""
+    """Whether the user asked for this campaign by name."""
     obstacle: str = ""
     """Why the campaign cannot run here.  That is known before its first seed."""
     passed: int = 0
     unknown: int = 0
     failed: int = 0
     accepted: int = 0
-    """The runs that have shown only accepted bugs."""
+    """The number of runs that hit only accepted bugs."""
     first: UnexpectedRun | None = None
     """The first run that failed, or else the first unknown one."""
     left_out: dict[RuleName, int] = {}
+    """The number of seeds that each rule has left out."""
     details: dict[RuleName, str] = {}
-    """Why the first seed was left out, for each rule."""
+    """For each rule, why it left out its first seed."""
     lost: int = 0
     with_faults: int = 0
+    """The number of runs that had faults."""
     with_effect: int = 0
-    """The runs that had faults, and those of them that passed although a fault took effect."""
+    """The number of runs that ended as expected although a fault took effect."""
     situations: dict[str, int] = {}
     """For each situation that the campaign requires, the number of runs that reached it."""
 
     @property
     def judged(self) -> int:
+        """The number of runs whose verdict counts."""
         return self.passed + self.unknown + self.failed + self.accepted
 
     @property
     def first_unexpected(self) -> str:
+        """A line about `first` with its directory, or "" if there is no such run."""
         if self.first is None:
             return ""
         return f"{self.first.words}; run: {self.first.kept}" if self.first.kept else self.first.words
 
     def forget_run(self, directory: str) -> None:
-        """Call this when a run is removed from the store."""
+        """Stop referring to a run that has been removed from the store."""
         if self.first is not None and self.first.kept == directory:
             self.first = msgspec.structs.replace(self.first, kept=None)
 
     @property
-    def has_had_its_turn(self) -> bool:
-        """Whether a seed has come to its end.  The end of the time is no such end."""
+    def has_finished_seed(self) -> bool:
+        """Whether a seed was judged or left out.  A seed that the time limit interrupted does not count."""
         return bool(self.judged or self.left_out.keys() - {"time-over"})
 
     def add_run(self, run: SeedResult) -> None:
@@ -96,8 +111,8 @@ class CampaignTally(msgspec.Struct, kw_only=True):
             return
         is_failure = run.validity != "unknown"
         if self.first is None or (is_failure and not self.failed):
-            words = f"seed {run.seed}: {', '.join([run.validity, *run.anomalies[:1]])}"
-            self.first = UnexpectedRun(words, run.sentence, run.kept)
+            summary = f"seed {run.seed}: {', '.join([run.validity, *run.anomalies[:1]])}"
+            self.first = UnexpectedRun(summary, run.sentence, run.kept)
         if is_failure:
             self.failed += 1
         else:
@@ -115,20 +130,24 @@ class CampaignTally(msgspec.Struct, kw_only=True):
         self.lost += other.lost
         self.with_faults += other.with_faults
         self.with_effect += other.with_effect
-        self.left_out = _added(self.left_out, other.left_out)
-        self.situations = _added(self.situations, other.situations)
+        self.left_out = _sum_counts(self.left_out, other.left_out)
+        self.situations = _sum_counts(self.situations, other.situations)
         self.details = other.details | self.details
 
 
 class ExpectedClaim(msgspec.Struct, kw_only=True):
-    """A claim as it is known before the first run.  `harness.subjects.claims` explains the first fields."""
+    """What is known about a claim before the first run.
+
+    `harness.outcome.testable` fills it in.  The fields without a description are copied from
+    `harness.subjects.claims.Claim` and its `Needs`.
+    """
 
     says: str
     optional: bool = False
     faults: tuple[str, ...] = ()
     types: tuple[str, ...] = ()
     runs: list[str] = []
-    """Its campaigns in the opening of this search."""
+    """The campaigns that this search runs first, in order to test the claim."""
     needed_runs: list[str] = []
     obstacle: str = ""
     """Why this search cannot test it."""
@@ -136,14 +155,15 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
     """Whether the backend could test it, and only another key of the subject file prevents that."""
     later_runs: tuple[str, ...] = ()
     how_to_give_up: str = ""
-    """The advice for a failure that needs the claim."""
+    """The advice on withdrawing the claim, for a failure that depends on it."""
     given_up: bool = False
+    """Whether the subject file lists the claim under `unclaimed`."""
     needs_resets: bool = False
     no_resets: str = ""
-    """Why the subject can get neither a reset nor a lost reply here."""
+    """Why neither a connection reset nor a lost reply can be injected here."""
 
     def merged(self, other: ExpectedClaim) -> ExpectedClaim:
-        """One backend that can test the claim is enough."""
+        """Combine the entries of two searches.  The claim is testable if either of them can test it."""
         obstacle = self.obstacle if other.obstacle else ""
         return msgspec.structs.replace(
             self,
@@ -156,36 +176,43 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
 
 
 class ClaimEvidence(msgspec.Struct, kw_only=True):
+    """What the runs of a search have shown about one claim."""
+
     held: int = 0
-    """The valid runs with the claim's evidence."""
+    """The number of valid runs that tested the claim."""
     caveat: str = ""
-    """What "held" does not mean here."""
+    """A limit on what "held" means here."""
     attacks: list[str] = []
-    """For the claim about Byzantine nodes: what they have done in the `held` runs."""
+    """For the claim `byzantine`: the attacks that took effect in the `held` runs."""
     broken: int = 0
+    """The number of runs that broke the claim."""
     first_broken: str = ""
+    """The anomaly, campaign and seed of the first such run."""
     broken_in: str = ""
     """The campaign of that run."""
     accepted: dict[str, int] = {}
-    """For each accepted bug, the runs in which it has broken the claim.  They are not among the `broken` ones."""
+    """For each accepted bug, the number of runs in which it broke the claim.  `broken` does not include these."""
     impossible: str = ""
     """Why the backend cannot test the claim, as its short run has shown."""
     in_doubt: str = ""
-    """Names a failed run that had the claim's fault, if no smallest schedule shows which faults its failure needs."""
+    """Names a failed run that had the claim's fault, but was not shrunk to show whether the failure depends on it."""
     words: str = ""
-    """What stands in place of runs, for a claim that property tests judge."""
+    """The text to show instead of a number of runs, for a claim that property tests judge."""
     nodes_away: dict[int, list[int]] = {}
-    """For a failover without a known leader: the nodes that have been away, by the size of their cluster."""
+    """For a failover without a known leader: the nodes that have been taken down, by cluster size."""
     held_in_part: int = 0
-    """Those of the `held` runs that have tested only one such node."""
+    """How many of the `held` runs took down such a node, rather than the known leader."""
 
     @property
     def nodes_left(self) -> list[int]:
-        """The nodes that must still be away in a run, in the cluster that lacks the fewest."""
+        """The nodes whose failover is still untested, for the cluster size that is closest to complete.
+
+        If the leader is unknown, only taking down each node in turn is sure to include it.
+        """
         if self.held > self.held_in_part:
             return []
-        left = ([node for node in range(size) if node not in away] for size, away in self.nodes_away.items())
-        return min(left, key=len, default=[])
+        remaining = ([node for node in range(size) if node not in away] for size, away in self.nodes_away.items())
+        return min(remaining, key=len, default=[])
 
     def add_node_away(self, node: int, size: int) -> None:
         self.nodes_away[size] = sorted({*self.nodes_away.get(size, ()), node})
@@ -201,14 +228,14 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
         self.broken += other.broken
         self.first_broken = self.first_broken or other.first_broken
         self.broken_in = self.broken_in or other.broken_in
-        self.accepted = _added(self.accepted, other.accepted)
+        self.accepted = _sum_counts(self.accepted, other.accepted)
         self.impossible = self.impossible or other.impossible
         self.in_doubt = self.in_doubt or other.in_doubt
         self.words = self.words or other.words
 
 
 class Check(msgspec.Struct, frozen=True):
-    """A part of a search that has no seeds, such as the known bugs of a nightly run."""
+    """The result of a part of a search that has no seeds, such as the replay of known bugs in a nightly run."""
 
     name: str
     result: Result
@@ -216,18 +243,20 @@ class Check(msgspec.Struct, frozen=True):
 
 
 class Ledger(msgspec.Struct, kw_only=True):
+    """Everything that decides the result of a search."""
+
     campaigns: dict[str, CampaignTally] = {}
     claims: dict[str, ExpectedClaim] = {}
     """The claims that the summary lists.  It has none if the user has named the campaigns."""
     evidence: dict[str, ClaimEvidence] = {}
     under_resets: dict[str, int] = {}
-    """For each claim that needs them: the valid runs in which a reset or a lost reply took effect."""
+    """For each claim that a retry could break: the number of runs in which it held under a reset or a lost reply."""
     actions: ActionCounts = {}
-    """The requests of the load in all valid runs."""
+    """The counts of the clients' requests in all valid runs."""
     must_test_claims: bool = False
-    """That is so in a nightly run, and in a timed sweep that names no campaign."""
+    """Whether an untested claim makes the result unknown, as in a nightly run or a timed sweep of all campaigns."""
     more_time: str = ""
-    """The option with which the opening would end, such as "--for 2m"."""
+    """The option that would give all claims time for their short runs, such as "--for 2m"."""
     checks: list[Check] = []
     accepted: dict[str, AcceptedBug] = {}
     """The subject's accepted bugs, by their files."""
@@ -236,29 +265,31 @@ class Ledger(msgspec.Struct, kw_only=True):
     lost: list[str] = []
     """A line for each seed that was lost, and for a Dask cluster that could not be used."""
     errors: dict[str, list[str]] = {}
-    """Why campaigns could not run: for example, their nodes did not start."""
+    """For each campaign that could not run, the reasons: for example, its nodes did not start."""
     stopped: str | None = None
-    """Why further runs had no use, and what to do instead."""
+    """Why the search stopped early because further runs would be useless, and what to do instead."""
     unstored: str | None = None
+    """Why a run could not be stored."""
     interrupted: bool = False
     ended_by_failure: bool = False
-    """Whether the search was to end at its first failure, and has."""
+    """Whether the search was told to stop at its first failure, and did."""
     counts_runs: bool = False
     """Whether the search ends after a number of runs, and not after a time."""
     mismatches: list[str] = []
-    """Why joined stores cannot pass as one search: for example, a shard is missing."""
+    """Why the joined stores do not form one complete search: for example, a shard is missing."""
     shard: str = ""
-    """Such as "2/8", if the search is only a part of one.  A merged ledger does not take it over."""
+    """Such as "2/8", if this search is one shard of a larger one.  `merge` does not copy it."""
     failed_samples: list[str] = []
     """The runs that have failed in this shard, and that another shard counts (`harness.search.scheduling.run_list`)."""
 
     def expect(self, campaign: str, *, named: bool = False, obstacle: str = "", situations: Iterable[str] = ()) -> None:
-        """Note a campaign of the search, before its first seed."""
+        """Declare a campaign of the search, before its first seed."""
         self._merge_campaign(
             campaign, CampaignTally(named=named, obstacle=obstacle, situations=dict.fromkeys(situations, 0))
         )
 
     def add(self, outcome: Outcome) -> None:
+        """Count the outcome of one seed."""
         tally = self.campaigns.setdefault(outcome.campaign, CampaignTally())
         match outcome:
             case Judged(campaign, run):
@@ -278,9 +309,10 @@ class Ledger(msgspec.Struct, kw_only=True):
                 self.lost.append(detail)
 
     def _add_evidence(self, run: SeedResult) -> None:
+        """Count a run as evidence for the claims that it has tested."""
         if run.validity == "valid":
             add_actions(self.actions, run.actions)
-        self.under_resets = _added(self.under_resets, dict.fromkeys(run.claims_under_resets, 1))
+        self.under_resets = _sum_counts(self.under_resets, dict.fromkeys(run.claims_under_resets, 1))
         for name in run.claims_tested:
             evidence = self.evidence_for(name)
             evidence.held += 1
@@ -292,16 +324,18 @@ class Ledger(msgspec.Struct, kw_only=True):
                 evidence.add_node_away(*run.node_away)
 
     def expect_accepted(self, file: str, *, bug: str, reason: str, covers: str = "") -> None:
+        """Declare the accepted bug that is stored in `file`."""
         self.accepted.setdefault(file, AcceptedBug(bug=bug, reason=reason, covers=covers))
 
     def add_accepted(self, file: str, broken_claims: Iterable[str]) -> None:
-        """Count a run that has shown an accepted bug."""
+        """Count a run that hit the accepted bug in `file`."""
         self.accepted[file].runs += 1
         for name in broken_claims:
             runs = self.evidence_for(name).accepted
             runs[file] = runs.get(file, 0) + 1
 
     def evidence_for(self, claim: str) -> ClaimEvidence:
+        """Return the evidence for a claim, and create it if there is none yet."""
         return self.evidence.setdefault(claim, ClaimEvidence())
 
     def expect_claims(self, claims: Mapping[str, ExpectedClaim]) -> None:
@@ -309,22 +343,24 @@ class Ledger(msgspec.Struct, kw_only=True):
             self.claims[name] = self.claims[name].merged(claim) if name in self.claims else claim
 
     def break_claims(self, names: Iterable[str], campaign: str, run: SeedResult) -> None:
+        """Count a failed run of `campaign` against these claims."""
         for name in names:
-            claim = self.evidence_for(name)
-            claim.broken += 1
-            claim.broken_in = claim.broken_in or campaign
-            place = f"{campaign} seed {run.seed}"
-            own = run.claim_anomalies.get(name) or [run.main_anomaly]
-            anomaly = run.main_anomaly if run.main_anomaly in own else own[0]
-            claim.first_broken = claim.first_broken or (f"{anomaly} in {place}" if anomaly else place)
+            evidence = self.evidence_for(name)
+            evidence.broken += 1
+            evidence.broken_in = evidence.broken_in or campaign
+            run_name = f"{campaign} seed {run.seed}"
+            claim_anomalies = run.claim_anomalies.get(name) or [run.main_anomaly]
+            anomaly = run.main_anomaly if run.main_anomaly in claim_anomalies else claim_anomalies[0]
+            evidence.first_broken = evidence.first_broken or (f"{anomaly} in {run_name}" if anomaly else run_name)
 
     def merge(self, other: Ledger) -> None:
+        """Add the ledger of another search or shard to this one."""
         for name, campaign in other.campaigns.items():
             self._merge_campaign(name, campaign)
         self.expect_claims(other.claims)
         for name, evidence in other.evidence.items():
             self.evidence_for(name).merge(evidence)
-        self.under_resets = _added(self.under_resets, other.under_resets)
+        self.under_resets = _sum_counts(self.under_resets, other.under_resets)
         add_actions(self.actions, other.actions)
         self.must_test_claims |= other.must_test_claims
         self.more_time = self.more_time or other.more_time
@@ -349,6 +385,7 @@ class Ledger(msgspec.Struct, kw_only=True):
 
     @property
     def runs(self) -> int:
+        """The number of runs whose verdict counts."""
         return sum(tally.judged for tally in self.campaigns.values())
 
     @property
@@ -365,14 +402,15 @@ class Ledger(msgspec.Struct, kw_only=True):
 
     @property
     def left_out(self) -> Counter[RuleName]:
+        """The number of seeds that each rule has left out."""
         return sum((Counter(tally.left_out) for tally in self.campaigns.values()), Counter[RuleName]())
 
     @property
-    def without_turn(self) -> list[str]:
-        """The campaigns that could have run, if the search had gone on."""
+    def unstarted_campaigns(self) -> list[str]:
+        """The campaigns that have finished no seed, but could have if the search had gone on."""
         could_run = {name: tally for name, tally in self.campaigns.items() if not tally.obstacle and not tally.lost}
-        return [name for name, tally in could_run.items() if not tally.has_had_its_turn and name not in self.errors]
+        return [name for name, tally in could_run.items() if not tally.has_finished_seed and name not in self.errors]
 
 
-def _added(first: dict[K, int], second: dict[K, int]) -> dict[K, int]:
+def _sum_counts(first: dict[K, int], second: dict[K, int]) -> dict[K, int]:
     return {key: first.get(key, 0) + second.get(key, 0) for key in first | second}

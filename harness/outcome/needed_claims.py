@@ -1,4 +1,9 @@
-"""Tells how to give up the claims that a failure needs, for the commands that print no table of claims."""
+"""Tells the user how to withdraw the claims that a failure depends on.
+
+Some claims are made by default, so a failure may break a promise that the system never meant to make.  The key
+`unclaimed` in the subject file withdraws such a claim.  A table of claims gives that advice in its rows.  The commands
+that print no such table, such as `knhk run`, get it from here.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +16,10 @@ from harness.subjects.subject import Subject
 
 
 def give_up_lines(subject: Subject, broken: Iterable[str], smallest: Plan | None = None) -> list[str]:
-    """Return a line for each claim that `unclaimed` can take, if it is `broken` or the smallest schedule needs it."""
+    """Return a line of advice for each claim that the failure depends on, and that can be withdrawn.
+
+    These are the `broken` claims, and those about the faults in `smallest`, the shrunk plan of the failure.
+    """
     claims = claims_of(subject)
     needed = set(broken)
     if smallest is not None:

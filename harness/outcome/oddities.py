@@ -1,4 +1,10 @@
-"""What a summary reports although it has failed no run: errors without a fault, and reads that went back."""
+"""Collects two kinds of suspicious behavior that fail no run, but that the summary of a search reports.
+
+- Errors without a fault: requests that raised an exception or timed out before the first fault was injected.
+- Reads that went back: a read lacked what an earlier read of the same node had shown, which the type allows.
+
+A worker calls `oddities_of` for each run, and the search merges the results.
+"""
 
 from __future__ import annotations
 
@@ -13,30 +19,31 @@ from checkers.values import fresh_reads
 from checkers.verdict import Verdict
 from checkers.words import counted
 
-KINDS_MAX = 50
+ERROR_KINDS_MAX = 50
 
 
 class Oddities(msgspec.Struct, kw_only=True):
-    """Those of one run, or of many."""
+    """The oddities of one run, or the sum over several runs."""
 
     calm_requests: int = 0
+    """The number of requests that no fault could affect."""
     errors: dict[str, tuple[str, int]] = {}
     """For each kind of error among these requests, an example and the count."""
     runs_that_went_back: int = 0
     went_back: str = ""
-    """The first such read, in words."""
+    """A description of the first read that went back."""
 
     def merge(self, other: Oddities) -> None:
         self.calm_requests += other.calm_requests
         for kind, (example, count) in other.errors.items():
-            if kind in self.errors or len(self.errors) < KINDS_MAX:
-                first_example, earlier = self.errors.get(kind, (example, 0))
-                self.errors[kind] = first_example, earlier + count
+            if kind in self.errors or len(self.errors) < ERROR_KINDS_MAX:
+                first_example, earlier_count = self.errors.get(kind, (example, 0))
+                self.errors[kind] = first_example, earlier_count + count
         self.runs_that_went_back += other.runs_that_went_back
         self.went_back = self.went_back or other.went_back
 
     def findings(self) -> Iterator[tuple[str, str]]:
-        """Yield (topic, words)."""
+        """Yield a topic and a text for each line of the summary."""
         if self.errors:
             example, count = max(self.errors.values(), key=lambda error: error[1])
             share = f"{counted(count, 'time')} in {counted(self.calm_requests, 'request')}"
@@ -48,7 +55,7 @@ class Oddities(msgspec.Struct, kw_only=True):
 
 def oddities_of(evidence: Evidence, verdict: Verdict) -> Oddities:
     calm = calm_requests(evidence)
-    went_back = next(filter(None, (found.figures.get(fresh_reads.WENT_BACK) for found in verdict.results)), "")
+    went_back = next(filter(None, (check.figures.get(fresh_reads.WENT_BACK) for check in verdict.results)), "")
     return Oddities(
         calm_requests=len(calm),
         errors=errors_by_kind([op for op in calm if is_error(op)]),

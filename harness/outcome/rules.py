@@ -1,8 +1,15 @@
-"""The only reasons to leave out or to repeat a seed.  The table in docs/reference/claims.md is made from RULES.
+"""The only reasons for which a search may leave out a seed or retry it.
 
-A rule that applies after the run can hide a bug.  So `rule_for` lets none apply to an invalid run, and each must say
-how much of one campaign it may take.  A seed that is left out is evidence for no claim.  Before you add a rule, try to
-decide the case before the run: from the subject file, or in `harness.fit.availability.service_stops`.
+Some runs say nothing about the subject.  For example, a random schedule may keep a majority of the nodes down for the
+whole load, so that even a correct system serves no request, and the verdict is unknown.  A worker calls `rule_for`
+after each run.  If a rule applies, the seed is *left out*: it fails nothing, and is evidence for no claim.  The rules
+without an `applies` function are enforced by the search itself, and are listed here with their limits.
+
+A rule that applies after the run can hide a bug.  So no rule applies to an invalid run, except for the checkers in its
+`despite`, and each rule limits how many seeds of a campaign it may leave out.  Before you add a rule, try to decide the
+case before the run: from the subject file, or in `harness.fit.availability.service_stops`.
+
+The table in docs/reference/claims.md is generated from RULES.
 """
 
 from __future__ import annotations
@@ -21,7 +28,7 @@ from harness.run.execution import TRIES, Result
 from harness.subjects.subject import Subject
 
 FormerName = Literal["one-node-undecided", "poor-network", "clients-waited", "role-away"]
-"""Stored nights may have these names.  All four are now "service-may-stop"."""
+"""The rule names in ledgers that older releases stored.  All four are now "service-may-stop"."""
 RuleName = Literal[
     "cannot-run",
     "one-node-does-not-serve",
@@ -39,8 +46,8 @@ RuleName = Literal[
 ]
 
 
-class WholeCampaign(NamedTuple):
-    """The rule may take every seed.  A campaign that the user has named still needs one run that counts."""
+class NoLimit(NamedTuple):
+    """The limit of a rule that may leave out every seed.  A campaign that the user named still needs one run."""
 
     def allows(self, left_out: int, judged: int, *, named: bool) -> bool:
         return True
@@ -50,15 +57,16 @@ class WholeCampaign(NamedTuple):
         return "none, but a campaign that you have named needs one run that counts"
 
 
-class Half(NamedTuple):
-    """The rule may take as many seeds as have counted.
+class HalfOfSeeds(NamedTuple):
+    """The limit of a rule that may leave out as many seeds as were judged.
 
-    A campaign that was not named may have had only a few seeds, and may always lose `grace` of them by chance.
+    A campaign that the user did not name may get only a few seeds, so it may always lose `grace` of them by chance.
     """
 
     grace: int
 
     def allows(self, left_out: int, judged: int, *, named: bool) -> bool:
+        """Return whether `left_out` seeds are within the limit, for a campaign with `judged` other seeds."""
         return left_out <= max(judged, 0 if named else self.grace)
 
     @property
@@ -66,38 +74,45 @@ class Half(NamedTuple):
         return f"half of the seeds; {self.grace} seeds are always allowed, unless you have named the campaign"
 
 
-class Tries(NamedTuple):
-    """The seed has at most so many tries, and the last one stands."""
+class AttemptLimit(NamedTuple):
+    """The limit of a rule that retries a seed.  The verdict of the last attempt counts."""
 
-    most: int
+    attempts: int
 
     def allows(self, left_out: int, judged: int, *, named: bool) -> bool:
         return False  # such a rule leaves nothing out
 
     @property
     def words(self) -> str:
-        return f"{self.most} tries of a seed"
+        return f"{self.attempts} tries of a seed"
 
 
 class Attempt(NamedTuple):
+    """One finished run of a seed, with all that a rule may look at."""
+
     campaign: Campaign
     subject: Subject
     result: Result
     may_stop: ServiceStop | None = None
-    """What `why_service_may_stop` has said before the run."""
+    """Why the plan's faults may stop even a correct system, as predicted before the run.  None if they may not."""
 
 
 class Rule(NamedTuple):
+    """A reason to leave out or retry a seed.  `then` is the consequence, and `limit` applies to each campaign."""
+
     name: RuleName
     when: str
+    """The condition, as the manual states it."""
     reason: str
-    then: Literal["leave out the seed", "leave out the campaign", "repeat", "repeat alone"]
-    limit: WholeCampaign | Half | Tries
+    """Why the rule is safe, as the manual states it."""
+    then: Literal["leave out the seed", "leave out the campaign", "retry", "retry alone"]
+    limit: NoLimit | HalfOfSeeds | AttemptLimit
     applies: Callable[[Attempt], str | None] | None = None
-    """Returns the detail if the rule applies to a run.  It is None if the search itself sees the case."""
-    cure: str = ""
+    """Returns a message if the rule applies to a run.  None for a rule that the search itself enforces."""
+    advice: str = ""
+    """What the user can do if the rule leaves out too much."""
     despite: tuple[str, ...] = ()
-    """The checkers whose anomalies do not count if the rule applies, because the subject has claimed nothing then."""
+    """The checkers whose anomalies do not prevent the rule, because the subject claims nothing in this case."""
 
 
 def _one_node_does_not_serve(attempt: Attempt) -> str | None:
@@ -114,62 +129,79 @@ def _size_refused(attempt: Attempt) -> str | None:
     return None if error is None else size.refusal_message(plan, error)
 
 
-def _idle_with_any_seed(attempt: Attempt) -> str | None:
+def _service_may_stop(attempt: Attempt) -> str | None:
+    """Return a message if the run lacks answers because its faults may stop a correct system with any seed."""
     stop = attempt.may_stop
-    if stop is None or stop.by_chance or not _is_idle(attempt, stop.extent):
+    if stop is None or stop.by_chance or not _is_explained_by_stop(attempt, stop.extent):
         return None
     return stop.message
 
 
-def _idle_by_chance(attempt: Attempt) -> str | None:
+def _too_few_answers(attempt: Attempt) -> str | None:
+    """Return a message if the run lacks answers because its faults stop a correct system with some seeds."""
     stop = attempt.may_stop
-    if stop is None or not stop.by_chance or not _is_idle(attempt, stop.extent):
+    if stop is None or not stop.by_chance or not _is_explained_by_stop(attempt, stop.extent):
         return None
     failed = [op for op in attempt.result.evidence.operations if op.invoke.by_client and not op.ok]
     return f"{stop.message}; clients got {frequent_errors(failed)}" if failed else stop.message
 
 
-def _is_idle(attempt: Attempt, extent: Extent) -> bool:
-    """Whether the run has doubts, and a stop of the service of this extent explains them all."""
-    doubts = {doubt.checker: doubt.figures for doubt in _doubts(attempt)}
-    progress, exposure = doubts.get("progress", {}), doubts.get("exposure", {})
-    if not doubts or "calm_errors" in progress or any(attempt.result.evidence.told("harness-failed")):
+def _is_explained_by_stop(attempt: Attempt, extent: Extent) -> bool:
+    """Return whether some checks are not valid, and a service stop of this extent explains them all.
+
+    A correct system may make its clients wait, fail their requests, or not return at all.  Each of these explains more
+    unknown checks than the one before.  None explains errors before the first fault, or a failure of the harness.
+    """
+    figures_by_checker = {check.checker: check.figures for check in _checks_not_valid(attempt)}
+    progress, exposure = figures_by_checker.get("progress", {}), figures_by_checker.get("exposure", {})
+    if not figures_by_checker or "calm_errors" in progress or any(attempt.result.evidence.told("harness-failed")):
         return False
     if extent == "no return":
         return True
-    if recovery.NAME in doubts:  # no fault is left to explain that
+    if recovery.NAME in figures_by_checker:  # it did not recover after the heal, which no fault explains
         return False
     if extent == "clients wait" and not progress.get("clients_waited"):
         return False
     if extent == "requests fail":
         if _answered_only_after_heal(attempt):
-            del doubts["run"]
-        if exposure.get("too_few_answers") and exposure.get("writes") == 0 and "run" not in doubts:
+            del figures_by_checker["run"]
+        if exposure.get("too_few_answers") and exposure.get("writes") == 0 and "run" not in figures_by_checker:
             return True  # without any acknowledged write, the checkers of values are unknown, too
-        doubts.pop("convergence", None)  # its doubt may follow from the others
-    return bool(doubts) and all(name == "progress" or found.get("too_few_answers") for name, found in doubts.items())
+        figures_by_checker.pop("convergence", None)  # it may be unknown only as a consequence of the others
+    return bool(figures_by_checker) and all(
+        name == "progress" or figures.get("too_few_answers") for name, figures in figures_by_checker.items()
+    )
 
 
 def _answered_only_after_heal(attempt: Attempt) -> bool:
-    """A type without final reads, such as a lock, has then had no answer that a checker judges."""
-    run = next((doubt for doubt in _doubts(attempt) if doubt.checker == "run"), None)
-    if run is None or [remark.topic for remark in run.remarks] != ["missing-answers"] or len(run.notes) > 1:
+    """Return whether the check `run` misses only answers, and the subject did answer once the faults were over.
+
+    For a type without final reads, such as a lock, no checker judges those late answers.
+    """
+    run_check = next((check for check in _checks_not_valid(attempt) if check.checker == "run"), None)
+    if (
+        run_check is None
+        or [remark.topic for remark in run_check.remarks] != ["missing-answers"]
+        or len(run_check.notes) > 1
+    ):
         return False
     return any(op.ok for op in attempt.result.evidence.recovery)
 
 
 def lacks_only_answers(attempt: Attempt) -> bool:
-    return _is_idle(attempt, "requests fail")
+    """Return whether the run is unknown only because too few of its requests were answered."""
+    return _is_explained_by_stop(attempt, "requests fail")
 
 
 def _fault_impossible(attempt: Attempt) -> str | None:
-    doubts = _doubts(attempt)
-    if not attempt.campaign.is_bundled or len(doubts) != 1:
+    """Return why the backend could not inject a bundled campaign's fault, if that is the run's only problem."""
+    checks = _checks_not_valid(attempt)
+    if not attempt.campaign.is_bundled or len(checks) != 1:
         return None
-    return doubts[0].figures.get("impossible")
+    return checks[0].figures.get("impossible")
 
 
-def _doubts(attempt: Attempt) -> list[CheckResult]:
+def _checks_not_valid(attempt: Attempt) -> list[CheckResult]:
     return [result for result in attempt.result.verdict.results if result.validity != "valid"]
 
 
@@ -179,14 +211,14 @@ _RULES = (
         "the seed has drawn a plan that cannot run here",
         "Nothing has run.",
         "leave out the seed",
-        WholeCampaign(),
+        NoLimit(),
     ),
     Rule(
         "one-node-does-not-serve",
         "a bundled campaign tries a cluster of one node, which does not start or serve before its first fault",
         "The subject file does not ask for such a cluster.",
         "leave out the campaign",
-        WholeCampaign(),
+        NoLimit(),
         _one_node_does_not_serve,
         despite=(crashes.NAME,),
     ),
@@ -195,7 +227,7 @@ _RULES = (
         "the seed has drawn a large cluster, or one that is not 3f + 1, and its nodes exit or refuse before any serves",
         "The subject file does not ask for that size.",
         "leave out the seed",
-        WholeCampaign(),
+        NoLimit(),
         _size_refused,
         despite=(crashes.NAME, recovery.NAME, "availability", "convergence", "failover"),
     ),
@@ -204,79 +236,79 @@ _RULES = (
         "a run is unknown only for lack of answers, and its faults may stop a correct system with every seed",
         "For example, a front end cannot answer without its only database.",
         "leave out the seed",
-        WholeCampaign(),
-        _idle_with_any_seed,
-        cure="let the client give up sooner, or raise round_s in the subject file",
+        NoLimit(),
+        _service_may_stop,
+        advice="let the client give up sooner, or raise round_s in the subject file",
     ),
     Rule(
         "too-few-answers",
         "a run is unknown only for lack of answers, and its faults may stop a correct system with some seeds",
         "Such faults may leave a correct subject no time to serve.",
         "leave out the seed",
-        Half(grace=3),
-        _idle_by_chance,
-        cure="`knhk check-subject` finds an action that always fails, and measures the subject's round_s",
+        HalfOfSeeds(grace=3),
+        _too_few_answers,
+        advice="`knhk check-subject` finds an action that always fails, and measures the subject's round_s",
     ),
     Rule(
         "fault-impossible",
         "the run of a bundled campaign is unknown only because the backend could not carry out its fault",
         "For example, the simulator cannot undo writes of native code, and only a run shows such writes.",
         "leave out the seed",
-        WholeCampaign(),
+        NoLimit(),
         _fault_impossible,
-        cure="another backend may have this fault",
+        advice="another backend may have this fault",
     ),
     Rule(
         "not-started",
         "real nodes did not start, although they have with other seeds",
-        "Some servers fail to form a cluster now and then, and no seed repeats that.",
+        "Some servers fail to form a cluster now and then, and no seed reproduces that.",
         "leave out the seed",
-        Half(grace=2),
-        cure="raise start_s in the subject file",
+        HalfOfSeeds(grace=2),
+        advice="raise start_s in the subject file",
     ),
     Rule(
         "time-over",
         "the time of the sweep was over while the load of the run still went on",
         "That favours no verdict: a run that will fail becomes slower only after its load.",
         "leave out the seed",
-        WholeCampaign(),
+        NoLimit(),
     ),
     Rule(
         "outside-load",
         "a run on real nodes is unknown only because load from outside filled the machine",
         "A problem of the machine says nothing about the subject.",
-        "repeat",
-        Tries(TRIES),
+        "retry",
+        AttemptLimit(TRIES),
     ),
     Rule(
         "anomaly-not-shown",
         "a run on real nodes is valid, and its campaign expects an anomaly",
         "Real nodes show a race only in some runs.",
-        "repeat",
-        Tries(TRIES),
+        "retry",
+        AttemptLimit(TRIES),
     ),
     Rule(
         "neighbours",
         "a verdict depends on time, and other runs of the search shared the machine",
         "Other runs can make nodes late, but cannot make them give a wrong answer.",
-        "repeat alone",
-        Tries(TRIES + 1),
+        "retry alone",
+        AttemptLimit(TRIES + 1),
     ),
     Rule(
         "worker-died",
         "the process that ran the seed has died",
         "The operating system may have killed it. After the last try, the search is unknown.",
-        "repeat",
-        Tries(3),
+        "retry",
+        AttemptLimit(3),
     ),
 )
 RULES: dict[RuleName, Rule] = {rule.name: rule for rule in _RULES}
-"""The first rule that applies to a run decides."""
+"""The rules by name, in order of precedence."""
 
 
 def rule_for(attempt: Attempt) -> tuple[Rule, str] | None:
-    """Return the rule that leaves this run out, with the detail.  None if its verdict counts."""
-    invalid = {found.checker for found in attempt.result.verdict.results if found.validity == "invalid"}
+    """Return the rule that leaves this run out, with its message.  Return None if the run's verdict counts."""
+    invalid = {check.checker for check in attempt.result.verdict.results if check.validity == "invalid"}
     for rule in _RULES:
         if rule.applies is None or not invalid.issubset(rule.despite):
             continue
@@ -286,10 +318,12 @@ def rule_for(attempt: Attempt) -> tuple[Rule, str] | None:
 
 
 def rule_named(name: RuleName) -> Rule:
+    """Return the rule with this name, or the successor of a rule of an older release."""
     return RULES["service-may-stop" if name in get_args(FormerName) else name]
 
 
-def tries_of(name: RuleName) -> int:
+def max_attempts(name: RuleName) -> int:
+    """Return how many attempts a seed gets under a rule that retries it."""
     limit = RULES[name].limit
-    assert isinstance(limit, Tries)
-    return limit.most
+    assert isinstance(limit, AttemptLimit)
+    return limit.attempts

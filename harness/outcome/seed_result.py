@@ -1,4 +1,9 @@
-"""What a worker tells about one seed.  It is small plain data, and never the history.  `--json` prints its fields."""
+"""The result of one seed, as a worker sends it to the search.
+
+`harness.search.seeds` runs a seed, checks its history, and condenses both into a `SeedResult`.  That is small, plain
+data without the history, because it crosses process and machine boundaries.  `--json` prints its fields, so their
+names are part of the public interface.
+"""
 
 from __future__ import annotations
 
@@ -8,15 +13,15 @@ from checkers.verdict import Validity
 from faults.partial.cases import RolePair
 from harness.outcome.actions import ActionCounts
 from harness.outcome.extent import Extent
-from harness.outcome.listed import ListedTally
 from harness.outcome.oddities import Oddities
+from harness.outcome.partial_faults import PartialFaultCoverage
 from harness.outcome.protocols import ProtocolUse
 from harness.outcome.rules import RuleName, rule_named
 from harness.run.records.store import RETRY_MESSAGES, RetryReason
 
 
 class Try(msgspec.Struct, frozen=True):
-    """A try that another one followed.  `kept` is its directory."""
+    """An attempt at a seed that was retried.  `kept` is its directory in the store, if it was stored."""
 
     number: int
     reason: RetryReason
@@ -27,112 +32,124 @@ class Try(msgspec.Struct, frozen=True):
 
 
 class SeedResult(msgspec.Struct, frozen=True):
-    """The result of one seed.  `lines` explains an unexpected verdict.  `kept` is the directory of the stored run."""
+    """The result of one seed.  A seed that was left out has a `rule`, and no meaningful verdict."""
 
     seed: int
     validity: Validity
     as_expected: bool
+    """Whether the verdict is the one that the campaign expects."""
     anomalies: list[str]
     virtual_s: float
+    """The duration of the run on its own clock, which is virtual in the simulator."""
     wall_s: float
     lines: list[str]
+    """The explanation of an unexpected verdict."""
     kept: str | None = None
+    """The directory of the run in the store, if it was stored."""
     faults: tuple[int, int] = (0, 0)
-    """(number of faults that took effect, number of all faults)."""
+    """The number of faults that took effect, and the number of all faults."""
     unstored: str | None = None
+    """Why the run could not be stored."""
     figures: dict[str, float] = {}
+    """The main measurements of the checkers and of the load, by name."""
     situations: list[str] = []
     """The situations of `checkers.exposure.situations` that the run reached."""
     kinds: list[str] = []
     """The kinds of the faults that took effect."""
     fitted: tuple[str, ...] = ()
+    """How the campaign was adapted to the subject and the backend."""
     retried: list[Try] = []
+    """The earlier attempts at this seed."""
     causes: list[str] = []
-    """What tells crashes apart."""
+    """The details that distinguish one crash from another, such as its location."""
     lacking: list[str] = []
-    """Why the seed is left out.  Such a seed is not a run."""
+    """Why the seed is left out.  Such a seed does not count as a run."""
     summary: list[str] = []
     """The short form of `lines`."""
     exceptions: dict[str, list[str]] = {}
     """The traceback of each unhandled exception, by its cause."""
     untested: list[str] = []
+    """What the checkers report as not tested."""
     untested_actions: list[str] = []
     """The actions that were never sent, or never succeeded."""
     sometimes: dict[str, bool] = {}
     """Whether the run satisfied each assertion that some run should satisfy."""
     idle: bool = False
-    """Whether a swarm has left the clients too little time."""
+    """Whether the seed is left out because its faults left the clients too little time."""
     in_doubt: bool = False
-    """Whether this try must be followed by one alone, if it had neighbours.  Only a `shared` try says so."""
+    """Whether the seed must be retried alone, if other runs shared the machine during this attempt."""
     retry: RetryReason | None = None
-    """Why another try must follow this `shared` one, even if it had no neighbours."""
+    """Why the seed must be retried, even if no other run shared the machine."""
     restart_s: float | None = None
     """How long real nodes took to serve again after a kill, if the run shows that."""
     operation_s: float | None = None
     """The CPU time of a simulated server's whole run, divided by its operations."""
     transport: str = ""
     unmet: dict[str, str] = {}
-    """What each checker found that the campaign does not expect: an anomaly, or "unknown"."""
+    """The unexpected finding of each checker: the name of an anomaly, or "unknown"."""
     peer_messages: int | None = None
     """How many messages the nodes sent to each other, if the backend has counted them."""
     not_started: bool = False
     """Whether the nodes did not start."""
     refusal: str | None = None
-    """What the program did that the backend cannot follow."""
+    """What the program did that the backend does not support."""
     ignored_keys: list[str] = []
-    """The lines that name the keys of a compose project that the run did not honour."""
+    """Messages about the keys of a compose project that the run ignored."""
     spared_files: list[str] = []
-    """The files that its power losses could not reach."""
+    """The files that the simulated power losses could not affect."""
     snapshot_sent: bool = False
     """Whether a node that lagged was sent a snapshot."""
     latencies: dict[str, str] = {}
     """The histograms of `harness.run.records.latencies`."""
     ends_campaign: bool = False
-    """Whether each further seed would be left out for the same reason."""
+    """Whether all further seeds of the campaign would be left out for the same reason."""
     kinds_planned: list[str] = []
-    """The kinds of all its faults, with or without an effect."""
+    """The kinds of all faults in the plan, whether or not they took effect."""
     main_anomaly: str = ""
-    """The one of `anomalies` that a small plan shows best.  Only the verdict tells that for a user's checker."""
+    """The one of `anomalies` that is best to shrink for.  It is sent because choosing it takes the full verdict."""
     rule: RuleName | None = None
-    """The rule that has left the seed out.  `idle`, `not_started` and `ends_campaign` repeat it for `--json`."""
+    """The rule that left the seed out.  `idle`, `not_started` and `ends_campaign` derive from it, for `--json`."""
     claims_tested: list[str] = []
     claims_broken: list[str] = []
     claim_anomalies: dict[str, list[str]] = {}
-    """Those of `anomalies` that a claim is about.  A claim about faults may have none."""
+    """For each broken claim, those of `anomalies` that break it.  A claim about faults may have none."""
     claims_impossible: dict[str, str] = {}
-    """Why the backend cannot test these claims, as this run has shown."""
+    """The claims that this run has shown to be untestable on the backend, each with the reason."""
     claim_caveats: dict[str, str] = {}
+    """The claims that held only in a weaker form, each with the caveat."""
     actions: ActionCounts = {}
     node_away: tuple[int, int] | None = None
-    """The node that its failover kept away, and among how many nodes.  None if that was the leader."""
+    """The node that a failover fault took down, and the number of nodes that could lead.  None for the leader."""
     oddities: Oddities = msgspec.field(default_factory=Oddities)
     sentence: str = ""
-    """What the checker says about `main_anomaly`."""
+    """The checker's description of `main_anomaly`."""
     has_crash_place: bool = False
-    """Whether the first of `causes` is the place of a crash."""
+    """Whether the first of `causes` is the source location of a crash."""
     accepted: str = ""
-    """The file of the accepted bug that the run has shown.  Such a run is invalid, and `as_expected`."""
+    """The file of the accepted bug that the run hit.  Such a run is invalid, but `as_expected`."""
     compared_s: float = 0.0
     """The time that it took to compare the run with the accepted bugs."""
     protocols: ProtocolUse = msgspec.field(default_factory=ProtocolUse)
     extent: Extent = Extent()
     was_repeated: bool = False
-    """Whether a second run has had the same trace."""
+    """Whether the seed was run a second time, with the same trace."""
     attacks: list[str] = []
-    """What its Byzantine nodes have done with effect, in the words of `harness.outcome.attacks`."""
+    """The Byzantine attacks that took effect, as `harness.outcome.attacks` names them."""
     claims_under_resets: list[str] = []
-    """The claims that need a reset or a lost reply, and have held under one."""
+    """The claims that a retry could break, and that held under a connection reset or a lost reply."""
     work_s: float = 0.0
     """The work seconds (`harness.run.records.counted_work`) of the run, with its check for accepted bugs."""
     operation_work_s: float | None = None
     """`operation_s` in work seconds."""
     trace_hash: str | None = None
-    listed: ListedTally | None = None
-    """The cases that it had from the list of partial faults."""
+    listed: PartialFaultCoverage | None = None
+    """The cases from the list of partial faults that the run covered."""
     talking_roles: list[RolePair] | None = None
+    """The pairs of roles that exchanged traffic, if that is known."""
 
 
 def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:
+    """Return the result for a seed that `rule` leaves out."""
     return SeedResult(
         seed,
         "unknown",

@@ -1,4 +1,12 @@
-"""Decides before a search which of the subject's claims it can test on a backend, and by which runs."""
+"""Decides, before a search starts, which of the subject's claims it can test on its backend, and with which runs.
+
+Each claim names the short campaigns that test it.  This module builds their plans, and checks whether they would give
+the claim its evidence if all their faults took effect.  If not, it records an *obstacle*: the reason why the claim
+cannot be tested here.  The summary shows the obstacle, and the search can pass without that claim.
+
+The exception is a claim from `tolerates` whose fault the backend supports, but another key of the subject file rules
+out.  That contradiction is the user's to resolve, so the claim is marked `blocked_by_file`, and still counts.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +29,10 @@ from harness.subjects.subject import Subject
 def claims_to_test(
     where: RunTarget, runnable: Mapping[str, Campaign], obstacles: Mapping[str, str]
 ) -> dict[str, ExpectedClaim]:
-    """Return each claim by its name.  `obstacles` says why the other campaigns cannot run.  Raises BadInput."""
+    """Return what the search should expect of each claim, by its name.  Raises BadInput.
+
+    `runnable` has the campaigns that can run here, and `obstacles` says why each of the others cannot.
+    """
     expected = {}
     for claim in claims_of(where.subject):
         runs = [name for name in claim.runs if name in runnable]
@@ -33,15 +44,15 @@ def claims_to_test(
         if claim.needs_resets:
             entry.needs_resets = True
             entry.no_resets = _why_no_resets(where, obstacles)
-        takes_any_run = claim.needs._replace(types=()) == Needs()
+        is_tested_by_any_run = claim.needs._replace(types=()) == Needs()
         if claim.later_runs:  # the ledger has the obstacles of these campaigns
             if claim.name == MEMORY and not has_virtual_time(where.backend):
                 entry.obstacle = "only the simulator measures the memory of a node's objects"
-        elif not takes_any_run and not any(_may_test(runnable[name], claim, where) for name in runs):
-            # A type's runs without faults still show bugs, and so does a budget's run in virtual time.
+        elif not is_tested_by_any_run and not any(_may_test(runnable[name], claim, where) for name in runs):
+            # Keep the runs that can still find bugs: a type's even without faults, and a budget's even in virtual time.
             entry.runs = runs if claim.needs.types or claim.needs.real_time else []
-            entry.obstacle = _obstacle(claim, where, obstacles)
-            if claim.word and not _lacks_calls(claim.word, where.subject):
+            entry.obstacle = _why_untestable(claim, where, obstacles)
+            if claim.word and not _is_moot_for_single_node(claim.word, where.subject):
                 entry.blocked_by_file = _backend_has_fault(claim, where)
         expected[claim.name] = entry
     for claim in given_up_claims(where.subject):
@@ -50,37 +61,43 @@ def claims_to_test(
 
 
 def _why_no_resets(where: RunTarget, obstacles: Mapping[str, str]) -> str:
-    """Return "" if the subject can get a reset or a lost reply here."""
+    """Return why neither a connection reset nor a lost reply can be injected here, or "" if one can."""
     if not where.subject.kind.has_adapter:
         return "only a subject with an adapter can get them"
     return obstacles.get(RESETS_RUN, "")
 
 
 def _may_test(campaign: Campaign, claim: Claim, where: RunTarget) -> bool:
+    """Return whether a run of the campaign would test the claim, if all its faults took effect."""
     plan = plan_for(campaign, 0, where, source=campaign.name, outline=True)
     if claim.needs_rivals and len(loaded(plan.roles, range(plan.cluster.nodes))) < 2:
         return False
-    return facts_of_plan(plan, simulated=has_virtual_time(where.backend)).meet(claim.needs)
+    return facts_of_plan(plan, simulated=has_virtual_time(where.backend)).satisfy(claim.needs)
 
 
-def _lacks_calls(word: str, subject: Subject) -> bool:
-    """Whether the word is about calls between nodes, of which a single node has none.  `init` writes such words."""
+def _is_moot_for_single_node(word: str, subject: Subject) -> bool:
+    """Return whether a word of `tolerates` is about calls between nodes, although the subject has only one node.
+
+    `knhk init` writes such words, so they must not keep a search from passing.
+    """
     rows = [row for row in ROWS.values() if row.claim and row.claim.word == word]
     return size_of(subject.layout) == 1 and any(Need.SOCKETS in row.needs for row in rows)
 
 
 def _backend_has_fault(claim: Claim, where: RunTarget) -> bool:
+    """Return whether the backend supports a kind of fault that would test the claim."""
     support = fault_support(where)
-    return any(kind in support and support[kind] is None for kind in _kinds(claim))
+    return any(kind in support and support[kind] is None for kind in _fault_kinds(claim))
 
 
-def _kinds(claim: Claim) -> tuple[str, ...]:
-    """Return the kinds of faults that could test the claim, as a backend's support names them."""
-    for_word = {"byzantine": ("twins", "alter"), "rejoins": ("member",)}
-    return for_word.get(claim.name, claim.needs.faults)
+def _fault_kinds(claim: Claim) -> tuple[str, ...]:
+    """Return the kinds of faults that could test the claim, by their names in `fault_support`."""
+    kinds_by_claim = {"byzantine": ("twins", "alter"), "rejoins": ("member",)}
+    return kinds_by_claim.get(claim.name, claim.needs.faults)
 
 
-def _obstacle(claim: Claim, where: RunTarget, obstacles: Mapping[str, str]) -> str:
+def _why_untestable(claim: Claim, where: RunTarget, obstacles: Mapping[str, str]) -> str:
+    """Return the most specific reason why none of the claim's runs can test it here."""
     checker = CHECKERS.get(claim.needs.checker)
     if checker and (reason := checker.why_not(simulated=has_virtual_time(where.backend))):
         return reason
@@ -91,7 +108,7 @@ def _obstacle(claim: Claim, where: RunTarget, obstacles: Mapping[str, str]) -> s
     if claim.needs.real_time and has_virtual_time(where.backend):
         return f"the simulator measures only waits, and not computing; {where_else(where.subject, only_real=True)}"
     support = fault_support(where)
-    if of_faults := [against for kind in _kinds(claim) if (against := support.get(kind))]:
-        return of_faults[0]
+    if fault_obstacles := [obstacle for kind in _fault_kinds(claim) if (obstacle := support.get(kind))]:
+        return fault_obstacles[0]
     command = f"`knhk run {claim.runs[0]} --verbose`, with the same --subject and --backend,"
     return f"{claim.runs[0]} runs without what would test it; {command} says why"

@@ -1,4 +1,8 @@
-"""The conclusion of a search in words, for the terminal, pytest and the nightly run."""
+"""Formats the conclusion of a search as text, for the terminal, pytest and the nightly report.
+
+The summary of a search has the `result_line`, the `reason_lines` that explain it, the `accepted_lines` about bugs that
+the user has accepted for now, and the table of `claim_lines`.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +12,13 @@ from checkers.words import counted
 from harness.outcome.conclusion import ClaimRow, Conclusion
 from harness.outcome.ledger import AcceptedBug, Ledger
 
-REASONS_SHOWN = 10
-NAMED_ELSEWHERE = ("runs", "claim", "check", "interrupt", "store")
+REASONS_SHOWN_MAX = 10
+TOPICS_SHOWN_ELSEWHERE = ("runs", "claim", "check", "interrupt", "store")
+"""The topics of the reasons for which the summary has other lines or rows."""
 
 
 def result_line(ledger: Ledger, conclusion: Conclusion, *, distinct_failures: int = 0) -> str:
-    """Return the line with which the ending of a search begins."""
+    """Return the first line of the summary, such as "result: no failure in 120 runs"."""
     runs = counted(ledger.runs, "run")
     topics = {reason.topic for reason in conclusion.reasons if reason.result == conclusion.result}
     if ledger.failed_runs:
@@ -49,41 +54,43 @@ def _failed_line(ledger: Ledger, distinct_failures: int) -> str:
 
 
 def reason_lines(conclusion: Conclusion) -> list[str]:
-    """Return the reasons that the output names nowhere else: runs have their own lines, and claims their rows."""
-    lines = [reason.words for reason in conclusion.reasons if reason.topic not in NAMED_ELSEWHERE]
-    if len(lines) > REASONS_SHOWN:
-        return [*lines[:REASONS_SHOWN], f"and {len(lines) - REASONS_SHOWN} more such reasons"]
+    """Return the reasons why the search did not pass, except for those that the summary shows elsewhere."""
+    lines = [reason.words for reason in conclusion.reasons if reason.topic not in TOPICS_SHOWN_ELSEWHERE]
+    if len(lines) > REASONS_SHOWN_MAX:
+        return [*lines[:REASONS_SHOWN_MAX], f"and {len(lines) - REASONS_SHOWN_MAX} more such reasons"]
     return lines
 
 
 def accepted_lines(ledger: Ledger) -> list[str]:
-    return [f"accepted: {accepted_words(file, bug)}" for file, bug in ledger.accepted.items()]
+    return [f"accepted: {describe_accepted(file, bug)}" for file, bug in ledger.accepted.items()]
 
 
-def accepted_words(file: str, accepted: AcceptedBug) -> str:
-    words = f"{accepted.bug.removesuffix('.')} ({file}). Reason: {accepted.reason.removesuffix('.')}."
+def describe_accepted(file: str, accepted: AcceptedBug) -> str:
+    """Describe the accepted bug that is stored in `file`, and say whether it still occurs."""
+    text = f"{accepted.bug.removesuffix('.')} ({file}). Reason: {accepted.reason.removesuffix('.')}."
     if accepted.is_gone and not accepted.runs:
         advice = 'Remove "accepted" from that file, so that its return fails a test'
-        return f"{words} It no longer shows, so it hides no failure. {advice}"
+        return f"{text} It no longer shows, so it hides no failure. {advice}"
     if accepted.covers:
-        words += f" It covers {accepted.covers}."
-    return f"{words} It showed in {counted(accepted.runs, 'run')}" if accepted.runs else words
+        text += f" It covers {accepted.covers}."
+    return f"{text} It showed in {counted(accepted.runs, 'run')}" if accepted.runs else text
 
 
 def claim_lines(claims: Sequence[ClaimRow]) -> list[str]:
+    """Return the table of claims with its heading, or nothing if there are no claims."""
     if not claims:
         return []
     state_width = max(len(row.state) for row in claims)
     name_width = max(len(row.name) for row in claims)
-    rows = [f"  {row.state:{state_width}}  {row.name:{name_width}}  {evidence_words(row)}" for row in claims]
+    rows = [f"  {row.state:{state_width}}  {row.name:{name_width}}  {describe_evidence(row)}" for row in claims]
     return ["claims:", *rows]
 
 
-def evidence_words(row: ClaimRow) -> str:
-    """Return the runs of a claim, and what else a user must know about it."""
+def describe_evidence(row: ClaimRow) -> str:
+    """Return the last column of a claim's row: the number of its runs, and any detail."""
     if row.state == "not tested":
         return row.detail
     runs = counted(row.runs, "run")
-    if not row.runs:  # the laws of the CRDTs have examples in place of runs
+    if not row.runs:  # the CRDT laws are tested with generated examples, not with runs
         return row.detail
     return f"{runs}: {row.detail}" if row.detail else runs

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from harness.outcome.conclusion import ClaimRow
-from harness.outcome.words import evidence_words
+from harness.outcome.words import describe_evidence
 from harness.report.promises import TICKS, Promise, Status
 from harness.subjects.claims import NOT_THE_SPECIFICATIONS, TICK_BUDGETS
 
@@ -22,7 +22,7 @@ class ShownClaim(NamedTuple):
 
 def shown_claim(row: ClaimRow, promises: Sequence[Promise]) -> ShownClaim:
     """A row that cannot change the result is neither red nor a warning."""
-    evidence = evidence_words(row)
+    evidence = describe_evidence(row)
     if row.state in ("not tested", "not claimed"):
         return ShownClaim("unknown" if row.counts else "not tested", row.state, evidence)
     if row.state == "broken":
@@ -30,5 +30,5 @@ def shown_claim(row: ClaimRow, promises: Sequence[Promise]) -> ShownClaim:
     misses_specification = any(promise.name == TICKS and promise.status == "partly" for promise in promises)
     if row.name == TICK_BUDGETS and misses_specification:
         with_caveat = replace(row, detail=row.detail or NOT_THE_SPECIFICATIONS)  # a row that 0.6.0 has stored lacks it
-        return ShownClaim("partly", row.state, evidence_words(with_caveat))
+        return ShownClaim("partly", row.state, describe_evidence(with_caveat))
     return ShownClaim("kept", row.state, evidence)

@@ -38,7 +38,7 @@ from typing import Any, NamedTuple
 from harness.backends.registry import has_virtual_time, obstacle_here
 from harness.fit.fit import RunTarget
 from harness.outcome.outcome import LeftOut, Lost, WhyLost, outcome_of
-from harness.outcome.rules import RULES, tries_of
+from harness.outcome.rules import RULES, max_attempts
 from harness.outcome.seed_result import SeedResult, left_out
 from harness.run.extra_runs.determinism import MATCHING_RERUNS_MIN
 from harness.run.records.figures import had_busy_machine
@@ -61,7 +61,7 @@ from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
 from harness.support.output import say
 from harness.support.progress import state_of
 
-TRIES = tries_of("worker-died")
+TRIES = max_attempts("worker-died")
 """So many times a batch is run if its worker process dies."""
 LATE_S = 600.0
 """An abandoned batch counts as lost if it has run for so long, because it probably hangs."""

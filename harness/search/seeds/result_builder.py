@@ -20,8 +20,8 @@ from harness.explain.summary import hits_on_subject, summary_lines
 from harness.explain.untested import untested, untested_actions
 from harness.fit.fit import fault_kinds
 from harness.outcome.extent import extent_of
-from harness.outcome.listed import talking_roles
 from harness.outcome.oddities import oddities_of
+from harness.outcome.partial_faults import talking_roles
 from harness.outcome.protocols import protocol_use_of
 from harness.outcome.seed_result import SeedResult, Try
 from harness.plan.limits import SECOND

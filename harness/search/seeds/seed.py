@@ -36,7 +36,7 @@ from harness.outcome.evidence import (
     node_away,
     tested_claims,
 )
-from harness.outcome.listed import tally_of
+from harness.outcome.partial_faults import coverage_of_run
 from harness.outcome.rules import Attempt, lacks_only_answers, rule_for
 from harness.outcome.seed_result import SeedResult as SeedResult
 from harness.outcome.seed_result import Try as Try
@@ -139,7 +139,7 @@ def run_seed(
     result = _with_claims(seed_result(outcome, tries.kept, tries.repeated), outcome, where)
     # Only a new plan counts for the list.  A stored one may be shrunk, or have the numbers of another cluster's list.
     hits = hits_on_subject(outcome.verdict)
-    result = replace(result, listed=tally_of(outcome.plan, hits, has_verdict=result.validity != "unknown"))
+    result = replace(result, listed=coverage_of_run(outcome.plan, hits, has_verdict=result.validity != "unknown"))
     if advice := _advice_on_pace(attempt):
         result = replace(result, lines=_with_advice(result.lines, advice), summary=_with_advice(result.summary, advice))
     if is_alone_on_trial:  # it had no peers, which says nothing about the subject's messages

@@ -21,9 +21,9 @@ from harness.backends.support import Support, for_any_kind
 from harness.explain.program_log import first_tracebacks
 from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import fault_support
-from harness.outcome import listed
-from harness.outcome.listed import ListedTally
+from harness.outcome import partial_faults
 from harness.outcome.oddities import Oddities
+from harness.outcome.partial_faults import PartialFaultCoverage
 from harness.outcome.protocols import ProtocolUse
 from harness.outcome.seed_result import SeedResult
 from harness.plan.reading import append_line
@@ -108,7 +108,7 @@ class Coverage(msgspec.Struct):
     ignored_keys: list[str] = []
     """The lines that name the keys of a compose project that runs did not honour."""
     protocols: ProtocolUse = msgspec.field(default_factory=ProtocolUse)
-    listed: dict[str, ListedTally] = {}
+    listed: dict[str, PartialFaultCoverage] = {}
     """How far the runs have come in the list of partial faults, by backend."""
     talking_roles: set[RolePair] = set()
 
@@ -187,7 +187,7 @@ class Coverage(msgspec.Struct):
         """Return what was tested, and what a user must know although it has failed no run."""
         statements = [self._tested(), self._effective_faults()]
         for backend, tally in self.listed.items():
-            topic = f"{listed.TOPIC} on {backend}" if len(self.runs) > 1 else listed.TOPIC
+            topic = f"{partial_faults.TOPIC} on {backend}" if len(self.runs) > 1 else partial_faults.TOPIC
             statements.append(Statement(topic, tally.words(self.talking_roles or None)))
         if self.silent_runs and self.silent_runs == self.all_runs():
             statements.append(Statement(NO_PEER_MESSAGES))
@@ -318,9 +318,9 @@ class Coverage(msgspec.Struct):
     def _count_actions(self, actions: dict[str, int]) -> None:
         self.actions = dict(Counter(self.actions) + Counter(actions))
 
-    def _add_listed(self, backend: str, tally: ListedTally) -> None:
+    def _add_listed(self, backend: str, tally: PartialFaultCoverage) -> None:
         """The numbers of another cluster mean other cases, so only the first cluster of a backend counts."""
-        known = self.listed.setdefault(backend, ListedTally(tally.cluster))
+        known = self.listed.setdefault(backend, PartialFaultCoverage(tally.cluster))
         if known.cluster == tally.cluster:
             known.merge(tally)
 

@@ -160,7 +160,7 @@ def _figures(totals: SweepTotals) -> Iterator[str]:
 
 
 def _without_time(ledger: Ledger) -> list[str]:
-    return [] if ledger.stopped or ledger.shard else ledger.without_turn
+    return [] if ledger.stopped or ledger.shard else ledger.unstarted_campaigns
 
 
 def _more_time(totals: SweepTotals) -> str:

@@ -244,7 +244,7 @@ class SweepTotals:
 
     @property
     def without_run(self) -> list[str]:
-        return self.ledger.without_turn
+        return self.ledger.unstarted_campaigns
 
     @property
     def not_run(self) -> int:

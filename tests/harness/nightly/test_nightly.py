@@ -94,7 +94,7 @@ def test_the_report_says_what_is_new_what_is_gone_and_what_comes_and_goes(nightl
 
 
 def test_a_part_that_had_time_for_only_some_campaigns_gets_no_tick():
-    part = night_sweeps.sweep_part("real nodes", totals_with("a", "b", without_turn=["c", "d", "e"]))
+    part = night_sweeps.sweep_part("real nodes", totals_with("a", "b", unstarted_campaigns=["c", "d", "e"]))
     assert part.ok and sign(part) == "◐" and part.said.startswith("2 of 5 campaigns ran")
 
 
@@ -252,7 +252,7 @@ def test_the_terminal_the_title_and_the_table_have_one_number_of_runs(nightly, t
 
 
 def test_a_large_campaign_without_a_run_is_named(nightly, tmp_path, monkeypatch):
-    totals = totals_with("tiny", without_turn=["long-calm"])
+    totals = totals_with("tiny", unstarted_campaigns=["long-calm"])
     monkeypatch.setattr(night_sweeps, "sweep_for", lambda *_, **__: totals)
     nightly(TINY)
     (record,) = read_lines(tmp_path / "nights" / NIGHTS, Night)

@@ -9,7 +9,7 @@ from harness.outcome.conclusion import conclude
 from harness.outcome.evidence import claim_caveats
 from harness.outcome.ledger import ExpectedClaim
 from harness.outcome.outcome import Judged
-from harness.outcome.words import evidence_words
+from harness.outcome.words import describe_evidence
 from harness.subjects.claims import TICK_BUDGETS
 from tests.harness.outcome.outcomes import ledger_with, run
 
@@ -26,4 +26,4 @@ def test_held_tick_budgets_say_if_a_run_has_missed_the_specification(factors, mi
     ledger.merge(ledger_with(*map(tick_run, factors)))  # as a nightly run joins its parts
     (row,) = conclude(ledger).claims
     assert row.state == "held"
-    assert ("not the specification's" in evidence_words(row)) == misses
+    assert ("not the specification's" in describe_evidence(row)) == misses

@@ -227,7 +227,7 @@ def test_the_swarms_draw_each_claimed_fault():
     plans = [plan_for(swarm, seed, where, source="-", outline=True) for seed in range(200)]
     facts = [facts_of_plan(plan, simulated=True) for plan in plans]
     for claim in claims_of(where.subject):
-        assert not claim.in_swarms or any(found.meet(claim.needs) for found in facts), claim.name
+        assert not claim.in_swarms or any(found.satisfy(claim.needs) for found in facts), claim.name
 
 
 def test_the_swarms_draw_no_fault_that_is_not_claimed(store):

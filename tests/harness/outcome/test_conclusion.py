@@ -162,4 +162,4 @@ def test_only_a_claim_that_can_be_tested_must_be(claim, tested, result):
 def test_each_name_of_a_rule_has_its_row_and_a_limited_rule_has_a_cure():
     assert set(RULES) == set(get_args(RuleName)) - set(get_args(FormerName))
     limited = [rule for rule in map(RULES.get, LEAVING_OUT) if not rule.limit.allows(100, 0, named=False)]
-    assert limited and all(rule.cure for rule in limited)
+    assert limited and all(rule.advice for rule in limited)

@@ -126,8 +126,8 @@ def test_a_failover_is_tested_only_if_the_others_have_served(figures, tested):
     ],
 )
 def test_a_plan_can_test_a_claim_if_its_run_could_have_the_evidence(needs, changes):
-    assert evidence.facts_of_plan(plan(**COMPLETE_PLAN), simulated=True).meet(needs)
-    assert not evidence.facts_of_plan(plan(**COMPLETE_PLAN | changes), simulated=True).meet(needs)
+    assert evidence.facts_of_plan(plan(**COMPLETE_PLAN), simulated=True).satisfy(needs)
+    assert not evidence.facts_of_plan(plan(**COMPLETE_PLAN | changes), simulated=True).satisfy(needs)
 
 
 @pytest.mark.parametrize("simulated", [True, False])
@@ -135,10 +135,10 @@ def test_what_a_plan_can_test_depends_on_the_backend(simulated):
     power_loss = planned(Kill(nodes=(1,), disk="lose-unsynced"))
     checks = (CheckEntry("invariants"), CheckEntry("ticks"))
     facts = evidence.facts_of_plan(plan(faults=(power_loss,), checks=checks), simulated=simulated)
-    assert facts.meet(Needs(faults=("power loss",)))
-    assert facts.meet(Needs(checker="invariants")) == simulated
-    assert facts.meet(Needs(checker="ticks")) != simulated
-    assert facts.meet(Needs(real_time=True)) != simulated
+    assert facts.satisfy(Needs(faults=("power loss",)))
+    assert facts.satisfy(Needs(checker="invariants")) == simulated
+    assert facts.satisfy(Needs(checker="ticks")) != simulated
+    assert facts.satisfy(Needs(real_time=True)) != simulated
 
 
 def test_the_node_that_is_away_counts_unless_it_is_the_leader():
@@ -209,4 +209,4 @@ def test_the_claims_that_a_run_breaks(found, fields, broken):
 @pytest.mark.parametrize("needs", [Needs(budgets=True), Needs(real_time=True)])
 def test_facts_have_no_evidence_by_default(needs):
     facts = evidence.Facts(frozenset({"kill"}), frozenset(), frozenset(), seeds=False, actions=None)
-    assert facts.meet(Needs()) and not facts.meet(needs)
+    assert facts.satisfy(Needs()) and not facts.satisfy(needs)

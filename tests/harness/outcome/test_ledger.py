@@ -137,7 +137,7 @@ def test_a_campaign_has_had_its_turn_unless_only_the_time_has_ended():
     ledger.expect("impossible", obstacle="no links")
     ledger.expect("broken")
     ledger.errors["broken"] = []
-    assert ledger.without_turn == ["short", "late"]
+    assert ledger.unstarted_campaigns == ["short", "late"]
 
 
 def test_only_a_rule_leaves_a_seed_out():

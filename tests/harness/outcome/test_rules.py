@@ -11,7 +11,7 @@ from harness.fit.availability import service_stops as stops
 from harness.fit.fit import plan_for
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
-from harness.outcome.rules import RULES, Attempt, lacks_only_answers, rule_for, tries_of
+from harness.outcome.rules import RULES, Attempt, lacks_only_answers, max_attempts, rule_for
 from harness.run.execution import TRIES
 from tests.harness.search.test_swarms import campaign, example
 
@@ -150,7 +150,7 @@ def test_an_impossible_fault_explains_no_other_doubt():
 
 
 def test_no_rule_gives_a_seed_more_chances_than_its_limit():
-    tries = {name: tries_of(name) for name, rule in RULES.items() if rule.then in ("repeat", "repeat alone")}
+    tries = {name: max_attempts(name) for name, rule in RULES.items() if rule.then in ("retry", "retry alone")}
     assert tries == {"outside-load": TRIES, "anomaly-not-shown": TRIES, "neighbours": TRIES + 1, "worker-died": 3}
     assert not RULES["too-few-answers"].limit.allows(1, 0, named=True)
 

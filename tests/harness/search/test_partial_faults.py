@@ -13,7 +13,7 @@ from faults.partial.runs import list_of
 from harness.cli.parser import main
 from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
-from harness.outcome.listed import tally_of
+from harness.outcome.partial_faults import coverage_of_run
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.check import check_plan
@@ -98,9 +98,9 @@ def test_a_case_counts_only_if_each_of_its_faults_took_effect_in_a_run_with_a_ve
     where = example("quorum-register")
     plan = plan_of(where, next(seeds_with(where, lambda case: case.group == "pair")))
     hits = {planned.id: 1 for planned in plan.faults} | {plan.listed.cases[0].faults[1]: 0}
-    words = tally_of(plan, hits, has_verdict=True).words(None)
+    words = coverage_of_run(plan, hits, has_verdict=True).words(None)
     assert re.search(r"^0 of 6 links cut alone, .* 3 of \d+ pairs, .*; 1 more tried without effect; earlier", words)
-    assert not tally_of(plan, hits, has_verdict=False).taken_effect
+    assert not coverage_of_run(plan, hits, has_verdict=False).taken_effect
 
 
 def test_a_run_shows_which_roles_talk(tmp_path):

@@ -5,7 +5,7 @@ import pytest
 from faults.kinds import kind_of
 from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
-from harness.outcome.attacks import STRATEGY, WRONG_KEY, attack_words
+from harness.outcome.attacks import STRATEGY, WRONG_KEY, describe_attacks
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
@@ -135,4 +135,4 @@ def test_the_acceptance_test_has_the_claims_of_the_subject(subject_with, keys, b
     ],
 )
 def test_the_row_of_the_byzantine_claim_says_what_was_tried(attacks, words):
-    assert attack_words(attacks) == words
+    assert describe_attacks(attacks) == words
