@@ -1,4 +1,16 @@
-"""Runs a plan, judges its history, and compares the verdict with the expected one."""
+"""Runs a plan, checks its history and stores the result.  Commands, searches and the shrinker all call `execute`.
+
+`execute` takes these steps:
+
+1.  Create the backend and the recorder, and record the faults that this backend has to skip.
+2.  Run the plan (`harness.run.runner`).
+3.  Give the history to the checkers, which return the verdict.
+4.  If the verdict needs confirming, make an extra run (`harness.run.extra_runs`).  Its result is appended to the
+   history as an event, and the history is checked again.  So a verdict always follows from the history alone.
+5.  Write the run's files, if the caller has given a directory.
+
+Runs on real nodes are not deterministic, and a busy machine can spoil them.  `until_decided` retries such runs.
+"""
 
 from __future__ import annotations
 
@@ -65,8 +77,9 @@ from harness.support.output import say
 class Result:
     """The result of one run.
 
-    `wall_s` is real time, and `virtual_s` is the time on the run's own clock.  `unstored` says what could not be
-    stored.  It is None if everything was stored.
+    `wall_s` is how long the run took in real time, and `virtual_s` how long on the run's own clock.  `trace_hash`
+    identifies the exact course of a simulated run.  `drift` says how far real nodes fell behind the plan's times.
+    `unstored` names the first file that could not be written, or is None.
     """
 
     plan: Plan
@@ -80,14 +93,14 @@ class Result:
     path: Path | None = None
     """The directory of the run, if it is stored."""
     work_s: float = 0.0
-    """Its work seconds (`counted_work`).  On real nodes, that is its real time."""
+    """The cost of the run in work seconds (`harness.run.records.counted_work`).  On real nodes, it is `wall_s`."""
 
     def __repr__(self) -> str:
         return f"<{self.plan.campaign} seed {self.plan.seed}: {self.verdict.validity}, stored in {self.path}>"
 
     @cached_property
     def evidence(self) -> Evidence:
-        """The history as checkers get it."""
+        """The history with the indexes that checkers use."""
         return Evidence(self.history)
 
     @property
@@ -97,22 +110,23 @@ class Result:
 
 
 def meets(expect: Expect, verdict: Verdict) -> bool:
-    """Return whether `verdict` has the expected validity, all expected anomalies, and otherwise only possible ones.
+    """Return whether `verdict` is what a campaign expects.
 
-    A checker with an unknown result fails the expectation, even if all expected anomalies were found.
+    It must have the expected validity, each expected anomaly, and no anomaly that is not allowed.  A checker with an
+    unknown result fails the expectation, even if all expected anomalies were found.
     """
     found = {anomaly.name for result in verdict.results for anomaly in result.anomalies}
-    unknown = any(result.validity == "unknown" for result in verdict.results)
-    fits = {*expect.anomalies} <= found <= expect.allowed
-    return verdict.validity == expect.validity and fits and not unknown
+    has_unknown = any(result.validity == "unknown" for result in verdict.results)
+    has_right_anomalies = {*expect.anomalies} <= found <= expect.allowed
+    return verdict.validity == expect.validity and has_right_anomalies and not has_unknown
 
 
 TRIES = 3
-"""A run on real nodes is tried at most this many times."""
+"""The maximum number of attempts at a run on real nodes."""
 
 
 def retry_reason(outcome: Result) -> RetryReason | None:
-    """Return why another try on real nodes may decide what this one did not; None if this try stands."""
+    """Return why a run on real nodes should be retried, or None if its result is final."""
     validity = outcome.verdict.validity
     if validity == "unknown" and outcome.verdict.load == "outside":
         return "outside-load"
@@ -124,9 +138,9 @@ def retry_reason(outcome: Result) -> RetryReason | None:
 def until_decided(
     run: Callable[[], Result], retried: Callable[[Retried], None] | None = None, tries: range = range(1, TRIES + 1)
 ) -> Result:
-    """Call `run`, which uses real nodes, until there is no `retry_reason`, but at most once for each of `tries`.
+    """Call `run`, which uses real nodes, until its result has no `retry_reason`.  Return the last result.
 
-    `retried` is told of each try that another one follows.
+    `tries` has the numbers of the attempts that may be made.  `retried` is called for each attempt that is retried.
     """
     outcome = run()
     for number in tries[:-1]:
@@ -141,9 +155,12 @@ def until_decided(
 
 
 def store_outcome(outcome: Result, directory: RunDirectory) -> None:
-    """Store a run from memory.  Running it again would lose the failure of a subject that is not deterministic."""
+    """Write the files of a run that was made without a directory.
+
+    The caller cannot simply run the plan again with a directory: a subject that is not deterministic might then pass.
+    """
     directory.write_plan(outcome.plan)
-    unwritten = None
+    history_error = None
     if (stream := directory.open_history()) is not None:
         try:
             with stream:
@@ -152,12 +169,12 @@ def store_outcome(outcome: Result, directory: RunDirectory) -> None:
                 for event in outcome.history.events:
                     writer.append(event)
         except OSError as error:
-            unwritten = error.strerror or str(error)
+            history_error = error.strerror or str(error)
     directory.write_histogram_logs(observation_named(outcome.plan.adapter).logs(outcome.history.events))
     directory.write_latency_log(latency_log(outcome.history))
     directory.write_log(log_lines(outcome.history))
     directory.write_trace_hash(outcome.verdict, outcome.trace_hash)
-    directory.finish(outcome.verdict, outcome.drift, unwritten)
+    directory.finish(outcome.verdict, outcome.drift, history_error)
 
 
 def execute(
@@ -174,26 +191,33 @@ def execute(
     begun: Callable[[History], None] | None = None,
     healed: Callable[[], None] | None = None,
 ) -> Result:
-    """Run `plan` and judge it.  With a `directory`, store the plan, the history, the verdict and the nodes' files
-    there.  With `record_messages`, an invalid simulated run also keeps the messages between its nodes.  With
-    `repeat`, a simulated program runs twice for a failure.  If `sampled`, an asyncio program also does for some seeds.
-    With `spin_s`, its hang is assumed after so much CPU time.  That is a guess for a search, and no verdict.
+    """Run `plan`, check its history, and return the result.
 
-    The caller must check `plan_obstacles` first.  Faults that the backend cannot do are skipped, as the history says.
-    `progress` is called each second with the share of the load that is over.  A file that cannot be stored does not
-    change the verdict.  Raises BadInput if the nodes cannot be started, or if the run has too many events.  But a
-    simulated start that fails only for some seeds makes the run invalid (`failed_start`).
-    `begun` gets the history before its first event, so the caller has it even if the run is interrupted.  `healed` is
-    called when the faults are lifted.
+    The caller must check `plan_obstacles` first.  Faults that the backend cannot inject are skipped, and the history
+    says so.
+
+    - `directory`: where to store the plan, the history, the verdict and the nodes' files.  A file that cannot be
+      written does not change the verdict.
+    - `progress`: called each second with the share of the load that is over.
+    - `record_messages`: whether an invalid simulated run also stores the messages between its nodes.
+    - `repeat`: whether a simulated program is rerun after a failure, to see whether it is deterministic.
+    - `sampled`: whether, with `repeat`, an asyncio program is also rerun for a sample of the passing seeds.
+    - `spin_s`: assume that a simulated program hangs after this much CPU time.  The shrinker saves time with this
+      guess, but the result is no reliable verdict.
+    - `begun`: called with the history before its first event, so that the caller has it even if the run is interrupted.
+    - `healed`: called when all faults have been ended.
+
+    Raises BadInput if the nodes cannot be started, or if the run has too many events.  But if simulated nodes start
+    with other seeds, the failed start is the subject's bug, and the run is invalid.
     """
-    once = partial(
+    run_once = partial(
         _execute, plan, backend, subject, directory, progress, record_messages, repeat, sampled, spin_s, begun, healed
     )
     with working_on(f"{plan.campaign} on {backend}"), charged_run() as charge:
         try:
-            result = once()
-        except SparesDiffer:
-            result = once()
+            result = run_once()
+        except SparesDiffer:  # a cache of imported modules may have changed the run, and is now switched off
+            result = run_once()
         charge.work_s = result.work_s
     return result
 
@@ -211,20 +235,23 @@ def _execute(
     begun: Callable[[History], None] | None,
     healed: Callable[[], None] | None,
 ) -> Result:
+    """Make one attempt at what `execute` does.  Raises SparesDiffer if the run must be made again."""
     started = time.perf_counter()
-    kind = BACKENDS[backend]
-    custom = import_code(plan, subject)
+    backend_kind = BACKENDS[backend]
+    custom_checkers = import_code(plan, subject)
     skips = skipped_faults(plan, backend, subject)
     runnable = without_skipped(plan, skips)
     obstacles_to = partial(fault_obstacles, plan, backend, subject)
     with doing("preparing the nodes"):
-        cluster = kind.make(runnable, subject, directory.nodes() if directory is not None else None)
+        cluster = backend_kind.make(runnable, subject, directory.nodes() if directory is not None else None)
     if isinstance(cluster, ForkedBackend):
         cluster.spin_s = spin_s
     messages = None
     if record_messages and directory is not None and isinstance(cluster, SimulatorBackend | ForkedBackend):
         messages = cluster.record_messages()
-    header = header_for(plan, cluster, possible(kind.support(plan, subject)), msgspec.to_builtins(plan), subject)
+    header = header_for(
+        plan, cluster, possible(backend_kind.support(plan, subject)), msgspec.to_builtins(plan), subject
+    )
     stream = None
     if directory is not None:
         directory.write_plan(plan)
@@ -240,31 +267,34 @@ def _execute(
             run_plan(runnable, cluster, recorder, progress=progress, obstacles_to=obstacles_to)
         except RunBroken as error:
             blame_spares(cluster)
-            why = names_in(header).in_error(str(error))
-            recorder.broken(why, cluster.now(), cannot_follow=isinstance(error, CannotFollow))
+            message = names_in(header).in_error(str(error))
+            recorder.broken(message, cluster.now(), cannot_follow=isinstance(error, CannotFollow))
             is_broken = True
         except FailedStart as failure:
             blame_spares(cluster)
-            seed = seed_that_starts(failure, runnable, subject, lambda other: kind.make(other, subject, None))
+            seed = seed_that_starts(failure, runnable, subject, lambda other: backend_kind.make(other, subject, None))
             if seed is None:
                 raise
             record_failed_start(recorder, failure, seed)
         recorder.flush()
+
         with doing("judging the history"):
-            verdict = check(recorder.history, custom=custom)
-        run_control = partial(_evidence_of, backend=backend, subject=subject)
+            verdict = check(recorder.history, custom=custom_checkers)
+
+        # Each step below may append an event to the history.  If it can change the verdict, check again.
+        run_control = partial(_run_for_evidence, backend=backend, subject=subject)
         if needs_control_run(plan, verdict) and record_control_run(plan, recorder, cluster.now(), run_control):
-            verdict = check(recorder.history, custom=custom)
+            verdict = check(recorder.history, custom=custom_checkers)
         if verdict.validity != "valid" and isinstance(cluster, SimulatorBackend) and subject.simulated().kind.hosted:
             _record_shared_state(subject, cluster.now(), recorder)
         if isinstance(cluster, ForkedBackend):
             has_failed = verdict.validity != "valid"
-            was_repeated = spin_s is None and check_spares(cluster, header, obstacles_to, failed=repeat and has_failed)
+            was_rerun = spin_s is None and check_spares(cluster, header, obstacles_to, failed=repeat and has_failed)
             if repeat and not is_broken and _needs_second_run(cluster, subject, verdict, sampled=sampled):
-                _record_second_run(cluster, recorder, obstacles_to, was_repeated=was_repeated)
-                verdict = check(recorder.history, custom=custom)
-        if verdict.validity == "valid" and _record_useless_lies(plan, subject, cluster.now(), recorder):
-            verdict = check(recorder.history, custom=custom)
+                _record_second_run(cluster, recorder, obstacles_to, was_rerun=was_rerun)
+                verdict = check(recorder.history, custom=custom_checkers)
+        if verdict.validity == "valid" and _record_broken_hooks(plan, subject, cluster.now(), recorder):
+            verdict = check(recorder.history, custom=custom_checkers)
     except HistoryFull as error:
         raise BadInput(plan.campaign, "", str(error)) from None
     except HostError as error:
@@ -272,8 +302,8 @@ def _execute(
         if directory is not None:
             recorder.flush()
             directory.write_log(log_lines(recorder.history))
-        choices = "".join(f"with {setting.words}: " for setting in plan.settings if not setting.is_usual)
-        error.args = (choices + names_in(header).in_error(str(error)),)
+        unusual_settings = "".join(f"with {setting.words}: " for setting in plan.settings if not setting.is_usual)
+        error.args = (unusual_settings + names_in(header).in_error(str(error)),)
         if isinstance(error, NotReady) and (advice := start_advice(header, error.ended_node)):
             error.add_note(advice)
         for note in ignored_keys_notes(header):  # there is no verdict, and such a key may be the cause
@@ -285,6 +315,7 @@ def _execute(
         if stream is not None:
             with suppress(OSError):  # the recorder has already reported this error
                 stream.close()
+
     unstored = path = None
     if directory is not None:
         directory.write_histogram_logs(observation_named(plan.adapter).logs(recorder.history.events))
@@ -312,24 +343,29 @@ def _execute(
     )
 
 
-def _evidence_of(plan: Plan, *, backend: str, subject: Subject) -> Evidence:
+def _run_for_evidence(plan: Plan, *, backend: str, subject: Subject) -> Evidence:
     return execute(plan, backend=backend, subject=subject, repeat=False).evidence
 
 
 def _needs_second_run(cluster: ForkedBackend, subject: Subject, verdict: Verdict, *, sampled: bool) -> bool:
+    """Return whether to rerun the plan and compare the two traces."""
     if not subject.deterministic or not cluster.trace.entries:
         return False
-    if not cluster.must_repeat:
+    if not cluster.must_repeat:  # a difference would only warn that the failure may not reproduce
         return verdict.validity == "invalid"
-    return verdict.validity != "valid" or (sampled and cluster.plan.seed % RERUN_EVERY == 0)
+    is_in_sample = sampled and cluster.plan.seed % RERUN_EVERY == 0
+    return verdict.validity != "valid" or is_in_sample
 
 
 def _record_second_run(
-    cluster: ForkedBackend, recorder: Recorder, obstacles_to: FaultObstacles, *, was_repeated: bool
+    cluster: ForkedBackend, recorder: Recorder, obstacles_to: FaultObstacles, *, was_rerun: bool
 ) -> None:
-    """Record whether a second run has the same trace.  If `check_spares` has repeated the run, that is known."""
+    """Rerun the plan, and record whether the trace is the same.
+
+    With `was_rerun`, `check_spares` has already made a second run with the same trace, so only the event is recorded.
+    """
     difference = ""
-    if not was_repeated:
+    if not was_rerun:
         difference = difference_of_second_run(cluster, cluster.second_run(), recorder.history.header, obstacles_to)
     if difference:
         blame_spares(cluster)
@@ -341,23 +377,29 @@ def _record_second_run(
 
 
 def _record_shared_state(subject: Subject, now: int, recorder: Recorder) -> None:
-    """Record the variables of a class that its simulated nodes have changed, and thus shared."""
+    """Record the class variables that simulated nodes have changed.  The nodes run in one process and so share them,
+    which may explain the failure.
+    """
     if names := changed_variables(class_of(subject)):
         recorder.node(0, SHARED_STATE, now, now, 0, {"names": names})
         recorder.flush()
 
 
-def _record_useless_lies(plan: Plan, subject: Subject, now: int, recorder: Recorder) -> bool:
-    """Record it as an error in a hook if nodes have lied, and peers accept nothing that the hooks sign."""
+def _record_broken_hooks(plan: Plan, subject: Subject, now: int, recorder: Recorder) -> bool:
+    """Record an error if the run's Byzantine nodes had no chance, because peers reject all that the subject's hooks
+    sign.
+
+    Such a run is valid without having tested anything.  Return whether an error was recorded.
+    """
     events = recorder.history.events if liar_seats(plan.faults) else ()
-    liar = next((event.node for event in events if type(event) is NodeEvent and event.name == LIED), None)
-    if liar is None:
+    byzantine_node = next((event.node for event in events if type(event) is NodeEvent and event.name == LIED), None)
+    if byzantine_node is None:
         return False
     with doing("trying the hooks"):
         problem = why_lies_do_not_count(plan, subject, partial(execute, subject=subject, repeat=False))
     if problem is None:
         return False
-    recorder.node(liar, HOOK_FAILED, now, now, 0, {"error": problem})
+    recorder.node(byzantine_node, HOOK_FAILED, now, now, 0, {"error": problem})
     recorder.flush()
     return True
 

@@ -1,7 +1,11 @@
-"""Runs a plan where its nodes are.  If the simulator has a process of its own, the runner moves there.
+"""Runs a plan's `Runner` in the right process.  `execute` calls `run_plan` for each run.
 
-A user's workload or fault keeps the runner here.  Its code may exist only in this process, and the nodes would share
-each module that it imports there.
+Usually the runner works in the harness's process.  But a `ForkedBackend` simulates its nodes in a child process, and
+each call between the runner and the nodes would cross a pipe.  So the runner moves to that child.  It sends each
+recorded event back to the parent, and asks the parent to show progress and to say whether a fault is possible.
+
+The runner stays in the parent if the plan has a workload or a fault that a user has written.  That code may exist only
+in the parent.  And if the child imported it, the simulated nodes would share each module that it imports.
 """
 
 from __future__ import annotations
@@ -33,8 +37,10 @@ _STAGES_AFTER_LOAD = {
     "done": "stopping the nodes",
 }
 """What the progress line says during each phase that follows the load."""
-_KINDS = get_args(Event)
-"""An event travels as (its place here, its fields), which pickle handles five times faster than a struct."""
+_EVENT_TYPES = get_args(Event)
+"""The child sends an event as (index of its type in this tuple, its fields). pickle handles that five times faster than
+a struct.
+"""
 
 
 def run_plan(
@@ -46,7 +52,11 @@ def run_plan(
     progress: Callable[[float], None] | None = None,
     title: str = "",
 ) -> None:
-    """Do what `Runner.run` does.  `title` stands before the stage of the run in the lines of progress."""
+    """Run `plan` on `backend` to its end, and record the events in `recorder`.
+
+    `obstacles_to` and `progress` are passed to the `Runner`.  `title` is a prefix for the progress line, which names
+    the current stage of the run.
+    """
     with doing(lambda: title + _describe_stage(recorder, plan.load_ns)):
         _run_plan(plan, backend, recorder, obstacles_to, progress)
 
@@ -74,40 +84,46 @@ def _run_plan(
         Runner(plan, backend, recorder, progress=progress, obstacles_to=obstacles_to).run()
         return
 
-    def take(row: tuple[int, tuple[Any, ...]]) -> int:
-        kind = _KINDS[row[0]]
-        event: Event = kind(**dict(zip(kind.__struct_fields__, row[1], strict=True)))
+    def record_event(row: tuple[int, tuple[Any, ...]]) -> int:
+        """Record an event that the child has sent, and return its time."""
+        type_index, values = row
+        event_type = _EVENT_TYPES[type_index]
+        event: Event = event_type(**dict(zip(event_type.__struct_fields__, values, strict=True)))
         recorder.append(event)
         return event.t
 
-    helpers: dict[str, Any] = {"progress": progress, "obstacles_to": obstacles_to}
+    parent_calls: dict[str, Any] = {"progress": progress, "obstacles_to": obstacles_to}
     backend.carry_out(
-        partial(_run_there, recorder.history, progress is not None),
+        partial(_run_in_child, recorder.history, progress is not None),
         imports=[__name__, type(observation_named(plan.adapter)).__module__],
-        take=take,
-        answer=lambda name, argument: helpers[name](argument),
+        take=record_event,
+        answer=lambda name, argument: parent_calls[name](argument),
     )
 
 
 def _has_code_of_user(plan: Plan) -> bool:
-    workloads = any(entry.imported for entry in plan.objects)
-    return workloads or any(isinstance(planned.fault, Custom) for planned in plan.faults)
+    """Return whether the plan has a workload or a fault that is imported from a user's module."""
+    has_custom_workload = any(entry.imported for entry in plan.objects)
+    has_custom_fault = any(isinstance(planned.fault, Custom) for planned in plan.faults)
+    return has_custom_workload or has_custom_fault
 
 
-class _Forwarder(Recorder):
-    """Gives each new event to the harness.  The runner also reads the history, so this recorder keeps it, too."""
+class _ForwardingRecorder(Recorder):
+    """The child's recorder.  It sends each new event to the parent, and keeps a copy for the runner to read."""
 
-    def __init__(self, begun: History, forward: Callable[[object], None]) -> None:
-        super().__init__(begun.header)
-        self.history.events.extend(begun.events)
+    def __init__(self, history_so_far: History, forward: Callable[[object], None]) -> None:
+        super().__init__(history_so_far.header)
+        self.history.events.extend(history_so_far.events)
         self._forward = forward
 
     def append(self, event: Event) -> None:
-        self._forward((_KINDS.index(type(event)), astuple(event)))  # first, so the harness reports a full history
+        # Forward first, so that it is the parent that raises HistoryFull and reports it.
+        self._forward((_EVENT_TYPES.index(type(event)), astuple(event)))
         super().append(event)
 
 
-def _run_there(begun: History, shows_progress: bool, remote: Remote) -> None:
+def _run_in_child(history_so_far: History, shows_progress: bool, remote: Remote) -> None:
+    """Run the plan in the child process.  `remote` is the backend there, and `remote.ask` calls the parent."""
     progress = partial(remote.ask, "progress") if shows_progress else None
-    recorder = _Forwarder(begun, remote.append)
+    recorder = _ForwardingRecorder(history_so_far, remote.append)
     Runner(remote.plan, remote, recorder, progress=progress, obstacles_to=partial(remote.ask, "obstacles_to")).run()

@@ -1,6 +1,19 @@
-"""Runs a plan on a backend and records what happens.  `Runner.phases` is the whole run.
+"""Takes a run through its phases, and records what happens.  `Runner.phases` is the whole run from top to bottom.
 
-Safety is judged during the whole run, liveness only after the heal.  TigerBeetle's simulator has the same two phases.
+    load      the clients send the plan's operations, while the nemesis starts and ends the faults
+    heal      all remaining faults have been ended
+    quiesce   the harness waits until the nodes agree, or until their deadline has passed
+    final     the final reads, and then new writes that show whether the nodes serve again
+    done      the nodes are stopped
+
+The runner judges nothing.  The checkers read the history afterwards.  They check safety over the whole run, and
+liveness only after the heal.  TigerBeetle's simulator splits a run in the same way.
+
+`execute` runs a plan with `Runner.run`.  A test in Python calls `Runner.start`, and passes its own steps as the load.
+
+A plan with a latency budget may have two parts of load.  The part after `enough_ns` is sent only if a budget is missed
+so far, and chance could explain that.  The latency checker then counts the requests of both parts together, so the
+subject does not get a second try.
 """
 
 from __future__ import annotations
@@ -40,9 +53,11 @@ from harness.run.timetable import Timetable
 
 
 class Runner:
-    """Carries out one plan on a backend.  Call `run` once; `recorder` has the history afterwards.
+    """Runs one plan on a backend.  Call `run` once.  Afterwards, `recorder` has the history.
 
-    `obstacles_to` rules out faults that are not in the plan, and that a user's fault injects.
+    `progress` is called each second with the share of the load that is over.  `obstacles_to(fault)` returns the reasons
+    why a fault is impossible here.  It is needed for faults that are not in the plan, such as those that a user's fault
+    injects.
     """
 
     def __init__(
@@ -57,7 +72,8 @@ class Runner:
         self.plan = plan
         self.backend = backend
         self.recorder = recorder
-        # A load with a latency budget never waits.  It would omit just the requests that a restart makes slow.
+        # The plan's clock stops for slow restarts of real nodes.  But not if the load has a latency budget, and so must
+        # be punctual: a stopped clock would hold back just the requests that a restart makes slow.
         self._timetable = Timetable(backend, may_wait=not has_virtual_time(backend.name) and not plan.punctual)
         following = LeaderTracker(backend, plan.electable, plan.takers)
         self.clients = Clients(plan, backend, recorder, following, self._timetable)
@@ -66,12 +82,15 @@ class Runner:
         self._progress = progress
 
     async def phases(self, load: Callable[[], Awaitable[None]]) -> None:
-        """Go through the phases of a run.  `load` is the plan's, or a script.  The history has each phase."""
-        self._begin("load")
+        """Run all phases in order, and record the start of each.  `load` sends the plan's operations, or a test's
+        steps.
+        """
+        self._begin_phase("load")
         self._decisions.start()
         await load()
         observer = self.observer()
-        # Operations in flight end under the faults.  But a test command may rightly wait for the heal.
+        # Operations in flight finish while the faults are still active.  A user's test command is the exception: it may
+        # rightly block until the heal, so the run waits for it after that.
         abandoned = self.clients.close()
         if self.plan.commands is None:
             await self.clients.finish(observer.poll_ns)
@@ -79,9 +98,9 @@ class Runner:
         self._decisions.at_heal()
         await self.faults.heal()
         healed_at = self.backend.now()
-        self._begin("heal", f"{abandoned} queued operations were never begun" if abandoned else "")
+        self._begin_phase("heal", f"{abandoned} queued operations were never begun" if abandoned else "")
 
-        self._begin("quiesce")
+        self._begin_phase("quiesce")
         if self.plan.commands is not None:
             await self.clients.finish(observer.poll_ns)
         await resend_jobs(observer, self.backend)
@@ -92,7 +111,7 @@ class Runner:
         elif not await observer.converge(operator=recovery.operator):
             note = await observer.explain()
 
-        self._begin("final", note)
+        self._begin_phase("final", note)
         await observer.final_reads()
         await run_final_command(observer, self.backend)
         await observer.final_members()
@@ -100,9 +119,9 @@ class Runner:
         await recovery.write_again()
         await await_health(observer, self.backend, healed_at=healed_at)
         await self._decisions.finish(observer.deadline_ns)
-        await self._last_events()
+        await self._collect_last_events()
 
-        self._begin("done")  # a history without this event is incomplete
+        self._begin_phase("done")  # a history without this event is incomplete
         self.backend.stop()
 
     def run(self) -> None:
@@ -114,16 +133,20 @@ class Runner:
             self.backend.stop()
 
     def start(self, load: Callable[[], Awaitable[None]]) -> None:
-        """Start the nodes and the phases.  The phases go on while the backend runs."""
+        """Start the nodes and the coroutine of the phases.  The caller must then run the backend, which drives it."""
         self.backend.start(self._record_node_event)
         spawn(self.phases(load))
 
     def observer(self) -> Observer:
+        """Create the client that the harness itself uses after the heal.  Its class depends on the
+        subject's adapter.
+        """
         return observation_named(self.plan.adapter).observer()(
             self.plan, self.backend, self.recorder, self.clients.number
         )
 
     async def _planned_load(self) -> None:
+        """Schedule the plan's faults and operations, and wait until the load is over."""
         self.faults.schedule()
         enough_ns = self.plan.enough_ns
         if enough_ns is None or enough_ns >= self.plan.load_ns:
@@ -133,13 +156,14 @@ class Runner:
         else:
             self._schedule([op for op in self.plan.operations if op.at_ns < enough_ns])
             self._show_progress()
-            self._timetable.call_at(enough_ns, partial(self._end_load_or_go_on, enough_ns))
+            self._timetable.call_at(enough_ns, partial(self._end_or_extend_load, enough_ns))
         await self.faults.load_is_over
 
     def _schedule(self, operations: Iterable[PlannedOperation]) -> None:
         self.clients.schedule(operations, real_time=not has_virtual_time(self.backend.name))
 
-    def _end_load_or_go_on(self, enough_ns: int) -> None:
+    def _end_or_extend_load(self, enough_ns: int) -> None:
+        """At `enough_ns`, end the load, or schedule the rest of it if the latency budgets need more requests."""
         now = self.backend.now()
         if not _needs_more_load(self.recorder.history, now):
             self.faults.load_is_over.set()
@@ -148,12 +172,13 @@ class Runner:
         self._schedule([op for op in self.plan.operations if op.at_ns >= enough_ns])
         self._timetable.call_at(self.plan.load_ns, self.faults.load_is_over.set)
 
-    def _last_events(self) -> Future[None]:
+    def _collect_last_events(self) -> Future[None]:
+        """Return a future that is done when the backend has delivered all pending events of the nodes."""
         recorded: Future[None] = Future()
         self.backend.hear(recorded.set)
         return recorded
 
-    def _begin(self, phase: str, note: str = "") -> None:
+    def _begin_phase(self, phase: str, note: str = "") -> None:
         self.recorder.phase(phase, self.backend.now(), note)
 
     def _show_progress(self) -> None:
@@ -163,21 +188,25 @@ class Runner:
             self._timetable.call_at(now + SECOND, self._show_progress)
 
     def _record_node_event(self, node: int, name: str, monotonic: int, wall: int, data: dict[str, Any]) -> None:
+        """Record an event that the backend reports for a node.  `monotonic` and `wall` are the node's own clocks."""
         if name == DECIDED:  # a simulated class shows all its decisions when its process ends
             self._decisions.take(node, data)
             return
         if name == WARM_UP and self.plan.warm_up_ns:
             warmed_up = WarmedUp(**data)
-            self._record_requests(warmed_up.sent)
+            self._record_warm_up(warmed_up.sent)
             data = {"for_ns": warmed_up.for_ns, "waiting": warmed_up.waiting}
         self.recorder.node(node, name, self.backend.now(), monotonic, wall, data)
 
-    def _record_requests(self, requests: Iterable[Sent]) -> None:
-        """Record the requests of the warm-up.  They came one after the other, before the run's clock began."""
+    def _record_warm_up(self, requests: Iterable[Sent]) -> None:
+        """Record the requests of the warm-up, with which the backend has waited for the subject to work.
+
+        They were sent one after the other before the run's clock started, so all get the current time.
+        """
         for node, op, answer in requests:
             number, now, process = self.clients.number(), self.backend.now(), f"{op.client}{node}.{WARM_UP}"
-            asked = {"object": op.object, "action": op.action, "value": op.value}
-            self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **asked))
+            fields = {"object": op.object, "action": op.action, "value": op.value}
+            self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **fields))
             outcome = cast(Outcome, answer.outcome)
             self.recorder.record(Complete(op=number, t=now, outcome=outcome, value=answer.value, error=answer.error))
 

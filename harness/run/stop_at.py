@@ -1,4 +1,9 @@
-"""Runs a plan in the simulator up to one moment, and looks into its nodes there."""
+"""Runs a plan in the simulator up to a given time, and captures the state of its nodes there, for `knhk replay --at`.
+
+The caller describes the request in a `Look`: the time, and a folder for copies of the nodes' disks.  The simulator
+answers with a `View`: each node's files, and what its threads wait for.  The run is set up as in `execute`, so it takes
+the same course, but it is neither checked nor stored.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +32,10 @@ from harness.support.errors import LOG_FOLLOWS, FailedStart, HostError, RunBroke
 
 
 class Inspection(NamedTuple):
-    """`view` is None if the run has ended before that moment.  `problem` then says why, unless it was simply over."""
+    """The result of `inspect_run`.  `ended_ns` and `trace_hash` describe the run at the time when it stopped.
+
+    `view` is None if the run ended before the requested time.  If an error ended it, `problem` has the message.
+    """
 
     history: History
     view: View | None
@@ -37,11 +45,15 @@ class Inspection(NamedTuple):
 
 
 class _Stop(Exception):
-    pass
+    """Raised inside the simulator's callback, to end the run once the view has been taken."""
 
 
 def inspect_run(plan: Plan, where: RunTarget, look: Look, *, goes_on: bool = False) -> Inspection:
-    """Run `plan` until the time of `look`, or with `goes_on` to its end.  No checker judges it.  Raises BadInput."""
+    """Run `plan` until the time of `look`, and return the view of the nodes.  Raises BadInput.
+
+    With `goes_on`, the run then continues to its end.  That is impossible if `look` asks the runtimes for their stacks,
+    which disturbs the programs.
+    """
     assert not (goes_on and look.asks_runtimes)
     backend, subject = where.backend, where.subject
     import_code(plan, subject)
@@ -53,12 +65,12 @@ def inspect_run(plan: Plan, where: RunTarget, look: Look, *, goes_on: bool = Fal
     recorder = Recorder(header_for(plan, cluster, capabilities, msgspec.to_builtins(plan), subject))
     views: list[View] = []
 
-    def seen(view: View) -> None:
+    def on_view(view: View) -> None:
         views.append(view)
         if not goes_on:
             raise _Stop
 
-    cluster.look_at(look, seen)
+    cluster.look_at(look, on_view)
     problem = ""
     try:
         run_plan(runnable, cluster, recorder, obstacles_to=partial(fault_obstacles, plan, backend, subject))
@@ -72,9 +84,10 @@ def inspect_run(plan: Plan, where: RunTarget, look: Look, *, goes_on: bool = Fal
 
 
 def set_up_ns(plan: Plan, where: RunTarget) -> int:
-    """Return how long before the load the nodes start, or how long before the failure of their start.
+    """Return how long the nodes' start-up takes: until the load begins, or until the start fails.
 
-    Only a run can tell that, because the set-up lasts until all nodes are ready.
+    This runs the start of the plan, because the start-up lasts until all nodes are ready, and only a run can tell when
+    that is.
     """
     with TemporaryDirectory(prefix="knhk-look-") as folder:
         history = inspect_run(plan, where, Look(0, Path(folder))).history

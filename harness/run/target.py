@@ -1,6 +1,15 @@
-"""Decides on which backend and with which mesh a plan runs.  The options say this, or the history of a stored run.
+"""Chooses the *target* of a run: the backend, and the subject, which is the system under test.
 
-A replay must not silently use another mesh, because its verdict would be about the wrong program.
+For a new run, `where_to` builds the target from the command's options.  For a replay, `read_replay` reads the stored
+plan, and takes the target from the header of the stored history.  The project may have changed since that run:
+
+- The subject file may have moved, or the whole project.  `subject_file_of` looks for it.
+- The user may have edited the file, often on the failure's advice, such as a longer `deadline_s`.
+  `with_changed_subject` applies such changes to the plan.
+- The simulator may have been corrected.  `predates_corrections` says whether that can affect the plan.
+
+A replay never uses another subject or plan silently, because its verdict would then be about something else.  So these
+functions also return a line that tells the user what differs.
 """
 
 from __future__ import annotations
@@ -35,13 +44,15 @@ from harness.support.errors import BadInput, require
 from harness.support.system import require_posix
 
 DISK_FAULTS = {"disk-full", "disk-io", "disk-sync", "kill-lose-unsynced", "kill-torn", "crash-points"}
-FIRST_WITH_CHOICES = (0, 7)
+"""The capabilities of the faults that can fail a sync or cut the power."""
+FIRST_VERSION_WITH_CHOICES = (0, 7)
 MAY_DIFFER = "the simulator was corrected after this plan was stored, so the replay may differ from the stored run"
 NOT_FIXED = "no longer shows, which does not count as fixed: the simulator was corrected after it was stored"
+"""This and MAY_DIFFER are the messages for a plan that `predates_corrections`."""
 
 
 class Replay(NamedTuple):
-    """A stored plan, and where to run it.  `instead` is one line if this differs from the stored run."""
+    """A stored plan and its target.  If either differs from the stored run, `instead` is a line that says how."""
 
     plan: Plan
     where: RunTarget
@@ -49,35 +60,38 @@ class Replay(NamedTuple):
 
 
 def where_to(backend: str, subject: Path | None, transport: str | None = None) -> RunTarget:
-    """Return the backend, the mesh and the transport that the options of a command name.  Raises BadInput."""
+    """Return the target that a command's options name.  A `subject` of None is the reference mesh.  Raises BadInput."""
     require_posix(f"backend {backend}")
     if backend not in BACKENDS:
         raise BadInput("--backend", "", f'unknown backend "{backend}"; one of {", ".join(BACKENDS)}')
-    found = read_subject(subject)
-    for note in misplaced_keys(found):
+    loaded = read_subject(subject)
+    for note in misplaced_keys(loaded):
         note_once(note)
-    return RunTarget(backend, found.simulated() if has_virtual_time(backend) else found, transport)  # type: ignore[arg-type]
+    if has_virtual_time(backend):
+        loaded = loaded.simulated()
+    return RunTarget(backend, loaded, transport)  # type: ignore[arg-type]
 
 
 def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Replay:
-    """Return the plan at `path`, to run as the stored run did, unless `backend` or `subject` says otherwise.
+    """Read the plan at `path`, which is a plan's file or a run's directory, and find its target.  Raises BadInput.
 
-    A plan without a history beside it runs with the reference mesh in the simulator.  The plan follows a changed
-    subject file as far as it can.  Raises BadInput.
+    The target is that of the stored run, unless `backend` or `subject` overrides it.  A plan without a history beside
+    it runs on the reference mesh in the simulator.  Changes of the subject file are applied to the plan as far as
+    possible.
     """
-    found = find(path, PLAN)
-    stored, where, instead = _as_stored(found, backend, subject)
+    plan_file = find(path, PLAN)
+    stored, where, instead = _read_stored_run(plan_file, backend, subject)
     plan, about_changes = with_changed_subject(stored, where)
-    if plan is stored and read_packed(found.parent) is not None:  # the subject file was packed with this plan
+    if plan is stored and read_packed(plan_file.parent) is not None:  # the subject file was packed with this plan
         about_changes = None
     return Replay(plan, where, "; ".join(filter(None, [instead, about_changes])) or None)
 
 
 def with_longer_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
-    """Return the plan to run in place of a stored one, and a line for the user.
+    """Give a stored plan the subject's `deadline_s`, if that was increased after the plan was made.
 
-    If the subject's `deadline_s` was raised after the plan was made, the plan gets it.  Otherwise the stored plan
-    itself is returned.  There is then a line only if the plan is too old to tell whether a longer `deadline_s` is new.
+    Return the plan to run, and a line for the user or None.  A very old plan does not say which deadline the subject
+    had then.  It stays unchanged, and the line says so.
     """
     asked_ns, planned_ns = subject_deadline_ns(where.subject), planned_deadline_ns(plan)
     if asked_ns <= max(planned_ns, plan.subject_deadline_ns or 0):
@@ -91,25 +105,31 @@ def with_longer_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None
 
 
 def with_changed_subject(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
-    """Do what `with_longer_deadline` does, and the same for the roles and for the other keys that a run may advise."""
+    """Apply the changes of the subject file to a stored plan: its roles, its deadline, and other keys that a failure
+    may advise.
+
+    Return the plan to run, and a line about the changes or None.
+    """
     plan, about_roles = with_changed_roles(plan, where.subject)
     plan, about_deadline = with_longer_deadline(plan, where)
     plan, about_others = with_changed_keys(plan, where.subject, where.backend)
     return plan, "; ".join(filter(None, [about_roles, about_deadline, *about_others])) or None
 
 
-def _as_stored(found: Path, backend: str | None, subject: Path | None) -> Replay:
-    plan = read_plan(found)
-    history = found.with_name(HISTORY)
-    if read_packed(found.parent) is not None:
-        plan = replace(plan, python_path=tuple(str((found.parent / name).resolve()) for name in plan.python_path))
+def _read_stored_run(plan_file: Path, backend: str | None, subject: Path | None) -> Replay:
+    """Return the stored plan and its target, before any changes of the subject file are applied."""
+    plan = read_plan(plan_file)
+    history = plan_file.with_name(HISTORY)
+    if read_packed(plan_file.parent) is not None:  # the paths of a packed plan are relative to its folder
+        plan = replace(plan, python_path=tuple(str((plan_file.parent / name).resolve()) for name in plan.python_path))
     if not history.is_file():
         return Replay(plan, where_to(backend or "sim", subject))
-    header = _header(history)
+    header = _read_header(history)
     where = where_to(backend or header.backend, subject or subject_file_of(header, history))
-    instead = _other_subject(header, where, found, subject)
+    instead = _describe_other_target(header, where, plan_file, subject)
     if not where.subject.option_choices or not _predates_choices(header) or plan.settings:
         return Replay(plan, where, instead)
+    # The subject's options have a `one_of`, which the stored run's release passed to the adapter as it was written.
     plan = replace(plan, settings=as_tables(where.subject.option_choices))
     names = ", ".join(setting.name for setting in plan.settings)
     as_written = f"the stored run is older than choices in options, so the adapter gets the whole table of {names}"
@@ -117,41 +137,47 @@ def _as_stored(found: Path, backend: str | None, subject: Path | None) -> Replay
 
 
 def _predates_choices(header: Header) -> bool:
-    """Whether the run was made when `one_of` in a subject's options was a key like any other."""
+    """Return whether the run is from before 0.7.0, when `one_of` in a subject's options had no special meaning."""
     version = re.findall(r"\d+", header.versions.get("knhk-harness", ""))
-    return "subject_keys" not in header.plan and tuple(map(int, version)) < FIRST_WITH_CHOICES
+    return "subject_keys" not in header.plan and tuple(map(int, version)) < FIRST_VERSION_WITH_CHOICES
 
 
-def _other_subject(header: Header, where: RunTarget, found: Path, subject: Path | None) -> str | None:
+def _describe_other_target(header: Header, where: RunTarget, plan_file: Path, subject: Path | None) -> str | None:
     """Return a line if the replay may have another subject or backend than the stored run."""
-    now = f"{where.subject.name} on {where.backend}"
+    current = f"{where.subject.name} on {where.backend}"
     if header.subject is None:
-        known = header.backend == where.backend == "sim" and subject is None
-        return None if known else f"the stored run does not name its subject; this one is of {now}"
-    was = f"{header.subject.name} on {header.backend}"
-    stored_file = header.subject.file and str(found.parent.resolve() / header.subject.file)  # a packed one is relative
+        is_surely_the_same = header.backend == where.backend == "sim" and subject is None
+        return None if is_surely_the_same else f"the stored run does not name its subject; this one is of {current}"
+    stored = f"{header.subject.name} on {header.backend}"
+    stored_file = header.subject.file and str(
+        plan_file.parent.resolve() / header.subject.file
+    )  # a packed one is relative
     if str(where.subject.file or "") != stored_file:
-        now += f" ({subject or where.subject.file})"
-    return None if was == now else f"the stored run was of {was}; this one is of {now}"
+        current += f" ({subject or where.subject.file})"
+    return None if stored == current else f"the stored run was of {stored}; this one is of {current}"
 
 
 def is_replayable(run: Path) -> bool:
-    """Whether `replay` would repeat this run.  A full store may have lost its plan, or the header with its subject."""
+    """Return whether `knhk replay` can rerun this run.  On a full disk, its plan or its history's header may be
+    missing.
+    """
     if run.is_file():
         return True
     try:
-        _header(run / HISTORY)
+        _read_header(run / HISTORY)
     except BadInput:
         return False
     return (run / PLAN).is_file()
 
 
 def predates_corrections(plan: Plan, where: RunTarget) -> bool:
-    """Whether the simulator may run this plan otherwise than when the plan was made.
+    """Return whether a correction of the simulator may make this plan run differently than when it was stored.
 
-    Some corrections for asyncio programs, such as the order of a pool's jobs, hold for old plans too.  They came with
-    `own_clocks`, which each later plan has.  So do the corrections of the simulated disks, which came with
-    `drawn_listings`.  These concern each plan of a server, because it may now use native AIO in place of threads.
+    Some corrections apply to old plans, too.  Two fields, which all later plans have, show whether a plan is older:
+
+    - `own_clocks` came with the corrections for asyncio programs, such as the order of a thread pool's jobs.
+    - `drawn_listings` came with the corrections of the simulated disks.  They affect each plan with a disk fault.  They
+      also affect each plan for a server, which may now use native AIO in place of threads.
     """
     kind = where.subject.kind
     if not has_virtual_time(where.backend) or not kind.has_adapter:
@@ -164,11 +190,11 @@ def predates_corrections(plan: Plan, where: RunTarget) -> bool:
 
 
 def _tests_disks(planned: PlannedFault) -> bool:
-    """Whether the fault can fail a sync or cut the power."""
+    """Return whether the fault can fail a sync or cut the power."""
     return not DISK_FAULTS.isdisjoint(planned.fault.needs())
 
 
-def _header(history: Path) -> Header:
+def _read_header(history: Path) -> Header:
     try:
         return read_header(history)
     except HistoryError as error:
@@ -178,41 +204,51 @@ def _header(history: Path) -> Header:
 
 
 def subject_file_of(header: Header, history: Path) -> Path | None:
-    """Return the file that describes the stored run's subject now; None for the reference mesh.  Raises BadInput.
+    """Return the current path of the stored run's subject file, or None for the reference mesh.  Raises BadInput.
 
-    Within the run's own project, the subject may have another name by now, and the project's subject another file.
+    A file that is found at another path must have the stored subject's name.  The run's own project is the exception:
+    there, the subject may have been renamed, or the project may now name another subject file.
     """
     entry = header.subject
-    if entry is None:  # 678abb5 named no subject; only the reference mesh had Byzantine nodes
-        ours = header.backend == "sim" or any(name.startswith("byzantine") for name in header.capabilities)
-        require(ours, str(history), "subject", "is not named; --subject FILE says which mesh `knhk replay` runs")
+    if entry is None:
+        # The first release, 0.1.0, stored no subject.  Only the reference mesh had a simulator or Byzantine nodes then.
+        is_reference_mesh = header.backend == "sim" or any(name.startswith("byzantine") for name in header.capabilities)
+        require(
+            is_reference_mesh,
+            str(history),
+            "subject",
+            "is not named; --subject FILE says which mesh `knhk replay` runs",
+        )
         return None
     if not entry.file:
         return None
     project = find_project(history.parent)
     if project.root is not None and entry.in_project and (project.root / entry.in_project).is_file():
         return project.root / entry.in_project
-    for path in _places(entry, history):
-        if os.access(path, os.R_OK) and (str(path) == entry.file or _is_named(path, entry.name)):
+    for path in _candidate_paths(entry, history):
+        if os.access(path, os.R_OK) and (str(path) == entry.file or _has_subject_name(path, entry.name)):
             return path
     if project.subject is not None and history.resolve().is_relative_to(project.store.resolve()):
         return project.subject
-    said = f"{entry.name} was described by {entry.file}, which is gone; --subject FILE names another for `knhk replay`"
-    raise BadInput(str(history), "subject", said)
+    message = (
+        f"{entry.name} was described by {entry.file}, which is gone; --subject FILE names another for `knhk replay`"
+    )
+    raise BadInput(str(history), "subject", message)
 
 
-def _places(entry: SubjectEntry, history: Path) -> Iterator[Path]:
+def _candidate_paths(entry: SubjectEntry, history: Path) -> Iterator[Path]:
     """Yield where the subject file may be now, the best place first.  The project may have moved, or be a copy."""
     roots = [*history.resolve().parents, Path.cwd(), *Path.cwd().parents]
     if entry.in_project:
         yield from (root / entry.in_project for root in roots)
     yield Path(entry.file)
     parts = Path(entry.file).parts
+    # Try ever shorter endings of the stored path below each root: a/b/subject.toml, b/subject.toml, subject.toml.
     yield from (root.joinpath(*parts[first:]) for first in range(1, len(parts)) for root in roots)
     yield from filter(None, [find_project().subject])
 
 
-def _is_named(path: Path, name: str) -> bool:
+def _has_subject_name(path: Path, name: str) -> bool:
     try:
         return read_subject(path).name == name
     except BadInput:

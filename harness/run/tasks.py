@@ -1,7 +1,16 @@
-"""Coroutines on a backend's clock, so that a run reads from top to bottom in virtual and in real time.
+"""A minimal replacement for asyncio: futures and coroutines that run on a backend's clock.
 
-A coroutine continues inside the callback that it waits for.  asyncio would put it into a queue first, and would thus
-change the order of simulated events.
+A backend only offers callbacks, such as `call_at`.  With this module, the runner can be written as ordinary `async`
+code, which works both in the simulator's virtual time and in real time:
+
+    async def poll():
+        await sleep(backend, SECOND)
+        ...
+
+    spawn(poll())
+
+There is no event loop here.  `Future.set` resumes each waiting coroutine at once, before it returns. asyncio would
+queue the coroutine first, and would thus change the order of simulated events.
 """
 
 from __future__ import annotations
@@ -15,7 +24,7 @@ T = TypeVar("T")
 
 
 class Future(Generic[T]):
-    """A value that comes later.  The first `set` counts."""
+    """A result that is not available yet.  Await it to get the value that is passed to `set`."""
 
     def __init__(self) -> None:
         self.done = False
@@ -23,6 +32,7 @@ class Future(Generic[T]):
         self._waiting: list[Callable[[], None]] = []
 
     def set(self, value: T | None = None) -> None:
+        """Set the result and resume the waiting coroutines.  Later calls are ignored."""
         if not self.done:
             self.done, self._value = True, value
             while self._waiting:
@@ -35,10 +45,14 @@ class Future(Generic[T]):
 
 
 def spawn(coroutine: Coroutine[Any, Any, T]) -> Future[T]:
-    """Run a coroutine until it waits.  An exception goes to the callback that continued it, and so ends the run."""
+    """Start a coroutine, run it until it first waits, and return a future of its result.
+
+    An exception does not go into that future.  It propagates to the callback that resumed the coroutine, and so ends
+    the run.
+    """
     result: Future[T] = Future()
 
-    def step() -> None:
+    def resume() -> None:
         try:
             awaited = coroutine.send(None)
             while not isinstance(awaited, Future):
@@ -46,20 +60,21 @@ def spawn(coroutine: Coroutine[Any, Any, T]) -> Future[T]:
         except StopIteration as end:
             value = end.value
         else:
-            awaited._waiting.append(step)
+            awaited._waiting.append(resume)
             return
         result.set(value)
 
-    step()
+    resume()
     return result
 
 
 def until(clock: Clock, at: int) -> Future[None]:
-    """Wait until the time `at`."""
+    """Return a future that is done when the clock reaches the time `at`, in nanoseconds."""
     future: Future[None] = Future()
     clock.call_at(at, future.set)
     return future
 
 
 def sleep(clock: Clock, ns: int) -> Future[None]:
+    """Return a future that is done after `ns` nanoseconds."""
     return until(clock, clock.now() + ns)

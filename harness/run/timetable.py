@@ -1,17 +1,24 @@
-"""The clock by which a plan's operations and faults begin.  It stands still while a real node is late with its restart.
+"""The plan's clock, which starts operations and faults.  It stops while a real node is late with its restart.
 
-A plan says that a killed node is back after `duration_ns`.  A real node needs longer, and the machine decides by how
-much.  On a slow machine, the next fault would meet nodes that are still down, and the load could end before they are
-back.  So each restart has a checkpoint: LEAD_NS before the next fault or the end of the load, but not before the
-planned restart.  If the nodes are not back at the checkpoint, the plan's time stops until they are.
+A plan says that a killed node is back after `duration_ns`.  A real node then needs some time to start, and how much
+depends on the machine.  On a slow machine, the next fault would hit while the node is still down, or the load would end
+before the node is back.  The run would not test what was planned.
+
+So each restart has a *checkpoint*: a time of the plan by which the node must be back.  It lies LEAD_NS before the next
+fault or the end of the load, but not before the planned restart.  If the node is not back by then, the nemesis calls
+`Timetable.wait_for`, and the plan's clock stops until the node is back.  All later operations and faults move by the
+length of that wait.
 
     planned   kill====|..........fault
     real      kill====|....(wait)......fault
                       restart    back
 
-Before the checkpoint the load goes on, so requests still meet nodes that are starting.  After it, the next fault gets
-its planned lead of requests.  Faults in force last through a wait, so planned overlaps stay.
-The start of a twin gets a checkpoint at once, because its fault only begins then.  The history has each wait.
+Until the checkpoint the load continues, so requests still meet nodes that are starting.  After the wait, the next fault
+is preceded by its planned share of requests.  Active faults stay active during a wait, so planned overlaps remain.  The
+history records each wait.
+
+Some faults begin by starting a process, such as a twin, which is a second copy of a node.  They get a checkpoint right
+after their start, because they have no effect until that process runs.
 """
 
 from __future__ import annotations
@@ -31,11 +38,11 @@ from harness.plan.plan import Plan
 from harness.run.records.recorder import fault_entry
 
 LEAD_NS = 2 * SECOND
-"""Enough for restarted nodes to find their peers and to serve some requests."""
+"""How long before the next fault restarted nodes must be back: enough to find peers and serve some requests."""
 
 
 class Checkpoint(NamedTuple):
-    """The plan's time does not pass `at_ns` before the fault with this id has reached the `stage`."""
+    """The plan's clock must not pass `at_ns` until the fault with the id `fault` has reached `stage`."""
 
     fault: str
     at_ns: int
@@ -43,7 +50,10 @@ class Checkpoint(NamedTuple):
 
 
 class Timetable:
-    """Until the first `wait_for`, the plan's time is the backend's time.  Only one that `may_wait` has such waits."""
+    """Schedules calls in the plan's time, which is the backend's time minus the length of all waits so far.
+
+    `wait_for` may only be used if `may_wait` is true.  Without waits, the two times are equal.
+    """
 
     def __init__(self, backend: Connection, *, may_wait: bool = False) -> None:
         self.may_wait = may_wait
@@ -54,13 +64,17 @@ class Timetable:
         self._postponed: list[tuple[int, Callable[[], None]]] = []
 
     def now(self) -> int:
-        """Return the plan's time.  During a wait, that is the moment before the checkpoint."""
+        """Return the plan's time.  During a wait, it stays at one nanosecond before the checkpoint."""
         if self._stopped_at is not None:
             return self._stopped_at - 1
         return self._backend.now() - self._delay_ns
 
     def became_due(self, at_ns: int) -> int:
-        """Return the backend's time at which an operation became due.  One that is not in the plan is due now."""
+        """Return the backend's time at which an operation that was planned for `at_ns` became due.
+
+        The result is never in the future.  So an operation that was not planned, and has the backend's time as `at_ns`,
+        is due now.
+        """
         if not self._waits:
             return at_ns
         return min(delayed_by(self._waits, at_ns), self._backend.now())
@@ -72,6 +86,7 @@ class Timetable:
         self._backend.call_at(at_ns + self._delay_ns, call)
 
     def _call_if_due(self, at_ns: int, call: Callable[[], None]) -> None:
+        """Handle a timer of the backend.  A wait may have begun since it was set, and `call` is then not yet due."""
         if at_ns <= self.now():
             call()
         elif self._stopped_at is not None:
@@ -80,7 +95,9 @@ class Timetable:
             self.call_at(at_ns, call)
 
     async def wait_for(self, restart: Awaitable[object], *, at_ns: int) -> LoadWait:
-        """Stop the plan's time at the checkpoint `at_ns`, until `restart` is done."""
+        """Stop the plan's clock at the checkpoint `at_ns` until `restart` is done.  Return the wait, for
+        the history.
+        """
         self._stopped_at = at_ns
         await restart
         self._stopped_at = None
@@ -94,14 +111,16 @@ class Timetable:
 
 
 def planned_end(planned: PlannedFault) -> int | None:
-    """Return the plan's time at which a fault ends.  None if that depends on the run, as on the search for a leader."""
+    """Return the plan's time at which a fault ends, or None if only the run decides that, as for a fault that must
+    first find the leader.
+    """
     if not isinstance(planned.start, At) or planned.duration_ns is None or planned.leader:
         return None
     return planned.start.at_ns + planned.duration_ns
 
 
 def checkpoints(plan: Plan) -> Iterator[Checkpoint]:
-    """Yield a checkpoint for each start of processes during the load."""
+    """Yield a checkpoint for each planned start or restart of node processes during the load."""
     starts = {planned.id: planned.start.at_ns for planned in plan.faults if isinstance(planned.start, At)}
     for planned in plan.faults:
         has_twins = isinstance(planned.fault, Twins)  # twins start with their fault, and the originals restart after it
@@ -109,6 +128,8 @@ def checkpoints(plan: Plan) -> Iterator[Checkpoint]:
         if starts_a_process and planned.id in starts and not planned.leader:
             yield Checkpoint(planned.id, starts[planned.id] + 1, "started")
         end_ns = planned_end(planned)
-        if end_ns is not None and end_ns < plan.load_ns and (has_twins or fault_entry(planned).effects.kills):
+        if end_ns is None or end_ns >= plan.load_ns:
+            continue
+        if has_twins or fault_entry(planned).effects.kills:  # the fault ends with a restart
             next_ns = min(at_ns for at_ns in (*starts.values(), plan.load_ns) if at_ns >= end_ns)
             yield Checkpoint(planned.id, max(end_ns, next_ns - LEAD_NS), "ended")

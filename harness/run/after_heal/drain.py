@@ -1,11 +1,16 @@
-"""Empties an object after the heal, by repeating its final action until each node returns None.
+"""Empties a queue after the heal, so that the checker can tell which messages were lost.
 
-Only one request is in flight, because rival requests time out more often, and each timeout may hide a loss.
+To *drain* a queue is to dequeue on each node until all of them return None.  The observer does that as part of the
+final reads.  Only one dequeue is in flight at a time.  Concurrent ones would time out more often, and a dequeue that
+times out may have taken a message, so it can hide a loss.
 
-The drain comes at the deadline, because a broker may hold a message back for a while, or deliver it again.  If repeats
-are allowed, only the first reason is left.  `drain_early` then ends the wait as soon as none can be lost.  A dequeue
-from a cluster that still recovers could time out, and so excuse a loss.  An enqueue that times out excuses nothing.  So
-the early drain begins only when the nodes have taken a new message, and it ends for good at its first timeout.
+`drain` normally runs at the deadline, for two reasons: a broker may hold a message back for a while, and it may deliver
+a duplicate late.  If the subject is allowed to deliver duplicates, only the first reason remains.  `drain_early` then
+starts before the deadline, and ends the wait as soon as each acknowledged message is accounted for.
+
+An early dequeue from a cluster that is still recovering could time out, and so hide a loss.  An enqueue that times out
+hides nothing.  So the early drain begins only after the nodes have accepted a new message, and it stops for good at its
+first timeout.
 """
 
 from __future__ import annotations
@@ -23,12 +28,15 @@ from harness.run.records.recorder import Recorder
 from harness.run.tasks import Future, sleep
 
 FIRST_PROBE = 800_000_000
-"""The first message that tests whether a node serves.  Neither the load nor the last writes use such numbers."""
+"""The first of the numbers that are enqueued to test whether a node serves.  No other write of a run
+uses such numbers.
+"""
 PAUSES_IN_DEADLINE = 20
+"""The pause between two rounds of an early drain is the deadline divided by this."""
 
 
 class Surveyor(Protocol):
-    """What a drain needs of the observer, which sends its requests and records them."""
+    """The part of `Observer` that a drain uses.  Importing that class would make an import cycle."""
 
     recorder: Recorder
     deadline_ns: int
@@ -45,32 +53,38 @@ class Surveyor(Protocol):
 
 
 async def drain(observer: Surveyor, backend: Backend, op: Op, load: Evidence) -> None:
-    """Give up after a deadline without a new result.  The load cannot have left more results than it had operations."""
-    most = sum(map(len, load.on(op.object)))
+    """Send the dequeue `op` to each core node until the queue is empty, or a whole deadline brings no new message.
+
+    `load` is the history so far.  A broken queue may never become empty.  So duplicates do not count as new, and
+    neither do more messages than the load had operations.
+    """
+    messages_max = sum(map(len, load.on(op.object)))
     seen: set[str] = set()
-    empty: set[int] = set()
+    empty_nodes: set[int] = set()
     until = backend.now() + observer.deadline_ns
     while True:
         for node in observer.core:
-            while node not in empty:
+            while node not in empty_nodes:
                 answer = (await observer.survey([node], op, final=True, writes=True))[node]
                 if answer.outcome != "ok":
                     break
                 if answer.value is None:
-                    empty.add(node)
+                    empty_nodes.add(node)
                     break
-                empty.clear()
-                if repr(answer.value) in seen or len(seen) > most:
+                empty_nodes.clear()  # the queue was not empty, so the other nodes must be asked again
+                if repr(answer.value) in seen or len(seen) > messages_max:
                     break
                 seen.add(repr(answer.value))
                 until = backend.now() + observer.deadline_ns
-        if is_drained(load, op.type, empty) or backend.now() >= until:
+        if is_drained(load, op.type, empty_nodes) or backend.now() >= until:
             return
         await sleep(backend, observer.poll_ns)
 
 
 async def drain_early(observer: Surveyor, backend: Backend, queues: Sequence[ObjectEntry], *, until: int) -> bool:
-    """Take messages before the time `until`.  Return whether each acknowledged one is accounted for."""
+    """Dequeue from `queues` until each acknowledged message is accounted for.  Return False if that is not so by
+    `until`.
+    """
     load = Evidence(observer.recorder.history)
     pause_ns = max(observer.poll_ns, observer.deadline_ns // PAUSES_IN_DEADLINE)
     for queue in queues:
@@ -78,7 +92,7 @@ async def drain_early(observer: Surveyor, backend: Backend, queues: Sequence[Obj
             return False
     while backend.now() < until:
         for queue in queues:
-            if not await _take_ready(observer, backend, queue, until=until):
+            if not await _dequeue_available(observer, backend, queue, until=until):
                 return False
         taken = Evidence(observer.recorder.history)
         if all(is_accounted_for(taken, queue.name) for queue in queues):
@@ -104,15 +118,15 @@ async def _await_service(
     return False
 
 
-async def _take_ready(observer: Surveyor, backend: Backend, queue: ObjectEntry, *, until: int) -> bool:
-    """Dequeue on each node until it has nothing new.  Return False if the outcome of a dequeue is unknown."""
+async def _dequeue_available(observer: Surveyor, backend: Backend, queue: ObjectEntry, *, until: int) -> bool:
+    """Dequeue on each node until it has nothing new.  Return False if the early drain must stop."""
     dequeue = Op(queue.name, queue.type, queue.finals[0].action, queue.finals[0].value)
-    most = sum(isinstance(event, Invoke) for event in observer.recorder.history.events)
+    messages_max = sum(isinstance(event, Invoke) for event in observer.recorder.history.events)
     seen: set[str] = set()
     for node in observer.core:
         while backend.now() < until:
             answer = (await observer.survey([node], dequeue, writes=True))[node]
-            if answer.outcome == "info" or len(seen) > most:  # the second is a queue that invents messages
+            if answer.outcome == "info" or len(seen) > messages_max:  # a timeout, or invented messages
                 return False
             if answer.outcome == "fail" or answer.value is None or repr(answer.value) in seen:
                 break

@@ -1,4 +1,10 @@
-"""The end of a run of test commands: the last drivers end, the nodes become ready, and the final command runs."""
+"""Runs the final test command, for a subject whose load consists of the user's own commands.
+
+During the load, such a plan runs *driver* commands, which exercise the system.  After the heal, when the last driver
+has ended, the runner calls `run_final_command`.  It waits until the nodes are ready, and then runs the one command that
+checks the final state.  The plan names one command for a run in which all drivers ran to their end, and one for a run
+in which a driver was interrupted.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +16,7 @@ from harness.subjects.adapter.adapter import READY
 
 
 async def run_final_command(observer: Observer, backend: Backend) -> None:
-    """Call this after the heal, when no driver runs any more."""
+    """Run the plan's final command, if it has one, and record its result.  No driver may still be running."""
     plan = observer.plan
     if plan.commands is None:
         return
@@ -25,7 +31,10 @@ async def run_final_command(observer: Observer, backend: Backend) -> None:
 
 
 async def _await_ready_nodes(observer: Observer, backend: Backend) -> None:
-    """Wait at most until the deadline.  The final command then shows what a node that is still down does to clients."""
+    """Wait until all nodes are ready, but at most for the deadline.
+
+    A node that is still down is no error here.  The final command then shows what that means for clients.
+    """
     until = backend.now() + observer.deadline_ns
     waiting = list(range(observer.plan.cluster.nodes))
     while backend.now() < until:

@@ -1,7 +1,9 @@
-"""Keeps a run going until each core node calls itself healthy, or had to.
+"""Keeps a run going until each core node reports that it is healthy, or its time for that is over.
 
-A node may notice a partition only after the heal.  If the run ended right then, `checkers.partition` could not judge
-its recovery.
+Nodes of the reference mesh with a quorum report their health in `state` events, and `checkers.partition` checks that
+they recover in time after the heal.  But a node may notice a partition only when it is already over.  If the run ended
+right then, the checker could not judge that node's recovery.  So the runner calls `await_health` near the end of each
+run.
 """
 
 from __future__ import annotations
@@ -15,21 +17,24 @@ from harness.run.tasks import sleep
 
 
 async def await_health(observer: Observer, clock: Clock, *, healed_at: int) -> None:
-    """Only the nodes of a roster report their health."""
+    """Wait until no core node reports a problem, for at most the recovery time after the heal or the latest such
+    report.
+    """
     history = observer.recorder.history
     quorum = history.header.quorum
+    # Only nodes with a quorum report their health.  Plans from before 0.4.0 replay without this wait.
     if quorum is None or not observer.plan.machines.corrections_0_4:
         return
-    reports = _unhealthy(history, observer.core)
+    reports = _unhealthy_reports(history, observer.core)
     if not reports:
         return
     until = max(healed_at, *(report.t for report in reports)) + quorum.recovery_ns
-    while clock.now() <= until and _unhealthy(history, observer.core):
+    while clock.now() <= until and _unhealthy_reports(history, observer.core):
         await sleep(clock, POLL_NS)
 
 
-def _unhealthy(history: History, nodes: Collection[int]) -> list[NodeEvent]:
-    """Return the last report of each of `nodes` that does not call itself healthy."""
+def _unhealthy_reports(history: History, nodes: Collection[int]) -> list[NodeEvent]:
+    """Return the latest `state` event of each of `nodes` whose latest state is not "healthy"."""
     reports = (event for event in history.events if isinstance(event, NodeEvent) and event.name == "state")
     last = {report.node: report for report in reports if report.node in nodes}
     return [report for report in last.values() if report.data.get("to") != "healthy"]

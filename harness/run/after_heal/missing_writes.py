@@ -1,10 +1,11 @@
-"""Decides whether equal reads after the heal still lack an acknowledged write.
+"""Tells the observer whether nodes that agree after the heal still lack an acknowledged write.
 
-Nodes that read from one store are equal at once, while an outbox, a work queue or a write-behind cache still holds
-writes.  A type that promises only convergence has until the deadline to show them.
+Equal reads do not prove that a system has caught up.  Nodes that read from one database are equal at once, while an
+outbox, a work queue or a write-behind cache still holds writes.  An object that promises only eventual consistency has
+until the deadline to show them, so the observer must keep waiting.
 
-The checkers know best which writes a read must show.  So they judge the newest reads as if these were the final ones.
-If they find no anomaly, a longer wait could gain nothing.  The history itself is not changed.
+The checkers know best which writes a read must show.  So this module runs them on a copy of the history, in which the
+latest reads are marked as final.  If they find no anomaly in those reads, a longer wait would gain nothing.
 """
 
 from __future__ import annotations
@@ -22,32 +23,36 @@ from harness.support.named import is_reference
 
 
 def lacks_writes(history: History, newest_from: int) -> bool:
-    """Whether the checkers object to the newest reads, which are the events from the index `newest_from` on."""
+    """Return whether the checkers would reject the latest reads, which are the events from the index
+    `newest_from` on.
+    """
     header = history.header
-    names = judges_of(header, filter(_may_lag, header.objects))
+    names = checks_for(header, filter(_may_lag, header.objects))
     if not names:
         return False
     newest = history.events[newest_from:]
     as_final = [replace(event, final=True) if isinstance(event, Invoke) else event for event in newest]
-    supposed = History(header, [*history.events[:newest_from], *as_final])
-    verdict = compose.check(supposed, names=names, custom=checkers_named(names))
-    anomalies = [(found.checker, anomaly) for found in verdict.results for anomaly in found.anomalies]
-    # Time repairs no anomaly of earlier reads.  But a user's checker need not cite the read that lacks a write.
+    trial_history = History(header, [*history.events[:newest_from], *as_final])
+    verdict = compose.check(trial_history, names=names, custom=checkers_named(names))
+    anomalies = [(result.checker, anomaly) for result in verdict.results for anomaly in result.anomalies]
+    # Only an anomaly that cites one of the latest reads counts, because waiting cannot undo an earlier one.  But each
+    # anomaly of a user's checker (`is_reference`) counts, since it need not cite the read that lacks the write.
     first_line = FIRST_LINE + newest_from
     return any(is_reference(checker) or max(anomaly.events, default=0) >= first_line for checker, anomaly in anomalies)
 
 
-def judges_of(header: Header, entries: Iterable[ObjectEntry]) -> list[str]:
-    """Return the checks of a run that may compare the final reads of these objects with their writes."""
-    judges = {name for entry in entries for name in _judges(entry)}
-    return [check.name for check in header.checks if check.name in judges]
+def checks_for(header: Header, entries: Iterable[ObjectEntry]) -> list[str]:
+    """Return the names of the run's checks that may compare the final reads of these objects with their writes."""
+    names = {name for entry in entries for name in _checker_names(entry)}
+    return [check.name for check in header.checks if check.name in names]
 
 
 def _may_lag(entry: ObjectEntry) -> bool:
-    """Whether stale reads are allowed, and the wait for equal nodes makes all of the object's final reads."""
+    """Return whether the object allows stale reads, and the observer's polls include all of its final reads."""
     all_compared = bool(entry.compared) and entry.compared == entry.finals
     return all_compared and not workload_of(entry).linearizable
 
 
-def _judges(entry: ObjectEntry) -> Collection[str]:
+def _checker_names(entry: ObjectEntry) -> Collection[str]:
+    """Return each name that a checker of this object may have.  Not all of them need be checks of the run."""
     return {*type_named(entry.type).judged_by, last_writes.NAME, entry.workload, entry.checker}

@@ -1,4 +1,7 @@
-"""The requests with which the harness itself asks whether a node serves: a read, and a write of a new value."""
+"""Builds the requests with which the harness tests whether a node serves: a read, and a write of a new value.
+
+The steps after the heal use them, and so does a failover, which tests the remaining nodes while one is away.
+"""
 
 from __future__ import annotations
 
@@ -9,18 +12,24 @@ from harness.plan.plan import Plan
 
 
 def reads_of(entry: ObjectEntry) -> list[Op]:
+    """Return the final reads of an object, without the final actions that change it."""
     return [Op(entry.name, entry.type, op.action, op.value) for op in entry.finals if op.reads]
 
 
 def new_write(plan: Plan, entry: ObjectEntry, node: int, value: int) -> Op | None:
-    """Return a write to an object of the entry's type that `node` must take at any time.  None if there is none."""
+    """Return a write of `value` that `node` must accept at any time, or None if there is no such write.
+
+    It goes to an object of the same type and workload as `entry`, but not always to `entry` itself.
+    """
     workload = workload_of(entry)
     if reads_of(entry):
-        of_type = (key.name for key in plan.objects if (key.type, key.workload) == (entry.type, entry.workload))
-        name = next((key for key in of_type if workload.may_write(node, key)), None)
-    elif workload.nameless:
+        # Use an object of the plan, so that the final reads cover it.  Some objects may be written by only one node.
+        similar = (other for other in plan.objects if (other.type, other.workload) == (entry.type, entry.workload))
+        name = next((other.name for other in similar if workload.may_write(node, other.name)), None)
+    elif workload.nameless:  # the adapter ignores the name
         name = entry.name
-    elif plan.recovery and plan.recovery.new_objects:  # a client of the load may still hold a lock
+    elif plan.recovery and plan.recovery.new_objects:
+        # An object without reads may be a lock that a client of the load still holds.  So use a new object.
         name = f"{entry.name}-{value}"
     else:
         name = None

@@ -1,14 +1,28 @@
-"""The harness's own client.  After the heal it waits until the core nodes are equal, and does the final reads.
+"""The *observer*: the harness's own client, which waits for the nodes to converge after the heal and does the final
+reads.
 
-Until the deadline, equal nodes are not enough: they must also show each acknowledged write
-(`harness.run.after_heal.missing_writes`).  If such writes are still arriving at the deadline, the subject clears a
-backlog of our load.  That shows no loss, so the deadline begins again, at most BACKLOGS_MAX times.  The same holds
-while the subject answers requests of the load that have timed out, or reads of ours that have waited behind these.
-Only an asyncio program shows such late answers.  For a server, the harness cannot see them.
+The *heal* is the moment when all faults have ended.  The *core* nodes are those that must then recover, and the
+*deadline* is the time that they have for it.  The runner calls `converge` and then `final_reads`.  All later steps of
+the run send their requests through `Observer.survey`.  The observer only waits and records.  Checkers judge the
+history.
 
-Nodes that answer get a second deadline, so that the verdict can tell late convergence from none.  A node that has not
-answered for a whole deadline has had its time.  On a busy machine the wait is made longer once, because only a long
-row of prompt answers shows that nodes are stuck and not late (`checkers.evidence.stuck`).
+`converge` polls each core node with the same reads, the *probes*, until the answers are equal.  Two times limit the
+wait:
+
+    heal ------------------ _deadline_at ------------------ _give_up_at
+         the nodes must be               equal nodes are
+         equal and show all              enough, but they
+         acknowledged writes             are late
+
+The second part lets the verdict tell late convergence from none.  Three rules move these times:
+
+- The deadline restarts while the subject clears a *backlog* of the load, since a backlog is no loss.  Signs of it are
+  acknowledged writes that are still appearing in equal reads, and answers to requests that have long timed out, or to
+  probes that were queued behind those.  Only an asyncio program shows such late answers; for a server the harness
+  cannot see them.  The number of restarts is limited.
+- A node that has not answered for a whole deadline has had its time.  The wait then ends without the second part.
+- On a busy machine the wait is extended once, because only a long series of prompt answers shows that nodes are stuck
+  and not merely slow (`checkers.evidence.stuck`).
 """
 
 from __future__ import annotations
@@ -43,22 +57,28 @@ from harness.run.records.recorder import Recorder
 from harness.run.tasks import Future, sleep
 
 POLL_NS = 100 * MILLISECOND
-PAUSES_IN_WAIT = 8
-"""With `slower_polls`, a pause lasts up to this part of the time that the observer has waited."""
+BACKOFF_DIVISOR = 8
+"""Polls slow down during a long wait: the pause between two is the time waited so far, divided by this."""
 MEMBERS_POLLS = 30
+"""How many times `final_members` polls during its wait, at most."""
 DEADLINE_GRACE = 2
 """The observer waits for this many deadlines, so that the verdict can tell late convergence from none."""
 BACKLOGS_MAX = 12
+"""The maximum number of times that a backlog restarts the deadline."""
 BACKGROUND_BACKLOGS_MAX = 60
-"""A worker may do only one job in a second."""
-RECENT = 4
-"""Writes are still arriving if the equal reads have changed within the last part of the deadline, of so many."""
-ROUND_TRIPS_A_BATCH = 100
-"""On a network that is slow without any fault, a worker may need so many round trips until a further write shows."""
+"""The same limit if background workers do the writes.  It is higher, because a worker may do only one job a second."""
+RECENT_DIVISOR = 4
+"""A sign of a backlog counts as recent for the length of the deadline, divided by this."""
+ROUND_TRIPS_PER_BATCH = 100
+"""How many round trips a worker may need before its next write shows.  It matters on networks that are always slow."""
 
 
 class Observer:
-    """Compares the reads of the nodes.  An adapter may extend this class to compare something else."""
+    """Waits until the core nodes give equal answers, does the final reads, and records all its requests.
+
+    `number` returns new operation ids.  A subclass can compare something other than reads, by overriding `probes` and
+    `state`.
+    """
 
     def __init__(self, plan: Plan, backend: Backend, recorder: Recorder, number: Number) -> None:
         self.plan = plan
@@ -66,40 +86,43 @@ class Observer:
         self.deadline_ns = deadline_on(plan, backend.allowance).total_ns
         self._backend = backend
         self._number = number
-        self._until = self._due = 0
-        self._agreed: Hashable = None
+        self._deadline_at = 0
+        self._give_up_at = 0
+        self._agreed_state: Hashable = None  # the state that all core nodes last had, or None
         self._given_up: set[int] = set()
-        self._is_unanswered = False
-        self._is_prolonged = False
-        self._load: Evidence | None = None
-        self._polled_from = 0  # the index of the first event of the newest comparison
-        self._lacks_writes: dict[Hashable, bool] = {}  # by common state
-        self._arrived_at: int | None = None  # when equal reads that lack writes last had a new state
-        self._backlogs = 0
+        self._has_silent_node = False  # whether the latest poll lacks the answer of a node in `_given_up`
+        self._is_extended = False  # whether a busy machine has extended the wait
+        self._load_evidence: Evidence | None = None  # built when first needed
+        self._poll_start_index = 0  # the index in the history of the first event of the latest poll
+        self._lacks_writes: dict[Hashable, bool] = {}  # a cache of `lacks_writes`, by agreed state
+        self._last_progress_at: int | None = None  # when the nodes last agreed on a state that was new
+        self._deadline_restarts = 0
         self._final_role = "final"
         self._read_late_at: int | None = None  # when a read that had waited behind the load was last answered
 
     @property
     def poll_ns(self) -> int:
+        """The shortest pause between two polls."""
         return POLL_NS
 
     @property
     def core(self) -> tuple[int, ...]:
-        """The plan's core nodes that no fault excuses now."""
+        """The nodes that must recover: the plan's core nodes, except those that a fault now excuses."""
         return tuple(self.recorder.excused.core(self.plan.core))
 
     @property
     def given_up(self) -> frozenset[int]:
-        """The nodes that have failed some read for a whole deadline."""
+        """The nodes that have failed a read for a whole deadline.  They are not waited for again."""
         return frozenset(self._given_up)
 
     @property
     def is_overdue(self) -> bool:
-        return self._backend.now() >= self._due
+        """Whether the deadline has passed."""
+        return self._backend.now() >= self._deadline_at
 
     @property
     def busy_extra_ns(self) -> int:
-        """How much longer a wait lasts if a busy machine could excuse its failure."""
+        """By how much a wait is extended if a busy machine could explain its failure."""
         return min(self.deadline_ns, STUCK_NS_MAX)
 
     @property
@@ -111,11 +134,13 @@ class Observer:
 
     @property
     def _batch_ns(self) -> int:
+        """The time that a worker may need for one batch of writes on this plan's network."""
         latency_ms = max((links.latency_ms for links in poor_links(self.plan.cluster)), default=0)
-        return int(ROUND_TRIPS_A_BATCH * 2 * latency_ms * MILLISECOND)
+        return int(ROUND_TRIPS_PER_BATCH * 2 * latency_ms * MILLISECOND)
 
     @property
     def awaits_writes(self) -> bool:
+        """Whether equal nodes must also show all acknowledged writes.  Plans of early releases do not ask for that."""
         return self.plan.recovery is not None and self.plan.recovery.awaits_writes
 
     def probes(self) -> list[Op]:
@@ -125,7 +150,11 @@ class Observer:
         return reads + [op for entry in objects if entry.compared for op in self._covering_reads(entry)]
 
     def _covering_reads(self, entry: ObjectEntry) -> list[Op]:
-        """Return the final reads that follow from what clients have sent.  A shrunk plan so gets fewer of them."""
+        """Return the extra reads that a workload derives from the clients' requests, such as one for each key that was
+        written.
+
+        They depend on the history and not on the plan, so a shrunk plan gets fewer of them.
+        """
         if not (covering := workload_of(entry).covering_reads):
             return []
         invoked = (event for event in self.recorder.history.events if isinstance(event, Invoke) and event.by_client)
@@ -133,7 +162,7 @@ class Observer:
         return [Op(entry.name, entry.type, action, value) for action, value in covering(sent)]
 
     def state(self, probe: Op, answer: Answer) -> Hashable:
-        """Return the part of an ok answer that must be equal."""
+        """Return the part of a successful answer that must be equal on all nodes."""
         return canonical(answer.value, probe.type)
 
     async def explain(self) -> str:
@@ -143,163 +172,199 @@ class Observer:
     async def converge(
         self, within_ns: int | None = None, *, operator: Callable[[], Awaitable[bool]] | None = None
     ) -> bool:
-        """Wait until the core nodes are equal.  Return False if the time is over first.
+        """Wait until the core nodes are equal, and return whether they are.
 
-        `operator` is called if a node does not answer at the deadline.  It returns True after `forget_silence`, and
-        the time then begins again.
+        `within_ns` sets a fixed time limit, in place of the rules in this module's docstring.
+
+        `operator` is called if a node is still silent at the deadline.  It stands for a person who intervenes.  If it
+        has helped, it calls `forget_silence` and returns True, and the wait starts over.
         """
         backend = self._backend
-        self._until = backend.now() + (DEADLINE_GRACE * self.deadline_ns if within_ns is None else within_ns)
-        self._due = backend.now() + self.deadline_ns
+        self._give_up_at = backend.now() + (DEADLINE_GRACE * self.deadline_ns if within_ns is None else within_ns)
+        self._deadline_at = backend.now() + self.deadline_ns
         if not self.probes() and any(entry.final and not self._drains_early(entry) for entry in self.plan.objects):
-            await sleep(backend, self.deadline_ns)  # no answer can show that the nodes have recovered
-            for entry in self.plan.objects[:1] if self.plan.recovery and self.plan.recovery.operator else ():
-                for op in entry.finals[:1] if workload_of(entry).owned else ():
-                    await self._read(Op(entry.name, entry.type, op.action, op.value), final=False)
+            await sleep(backend, self.deadline_ns)  # without probes, no answer can show that the nodes have recovered
+            await self._detect_silent_nodes()
         while True:
-            self._agreed = await self._common_state(final=False)
-            if self._is_unanswered and backend.now() >= self._due and operator and await operator():
+            self._agreed_state = await self._common_state(final=False)
+            if self._has_silent_node and backend.now() >= self._deadline_at and operator and await operator():
                 return await self.converge(within_ns)
-            if backend.now() >= self._due and within_ns is None and self._works_off_backlog():
-                self._begin_deadline_again()
-            if self._agreed is None and within_ns is None:
-                self._move_end_of_wait()
-            if self._is_settled(self._agreed) or backend.now() >= self._until:
-                return self._agreed is not None
+            if backend.now() >= self._deadline_at and within_ns is None and self._is_clearing_backlog():
+                self._restart_deadline()
+            if self._agreed_state is None and within_ns is None:
+                self._adjust_give_up_time()
+            if self._is_settled(self._agreed_state) or backend.now() >= self._give_up_at:
+                return self._agreed_state is not None
             await sleep(backend, self._pause_ns())
+
+    async def _detect_silent_nodes(self) -> None:
+        """Read one owned key, so that a plan without probes also learns whether the operator is needed."""
+        if not (self.plan.recovery and self.plan.recovery.operator):
+            return
+        entry = self.plan.objects[0]
+        if workload_of(entry).owned and entry.finals:
+            read = entry.finals[0]
+            await self._read(Op(entry.name, entry.type, read.action, read.value), final=False)
 
     def forget_silence(self) -> None:
         """Give each node a new deadline to answer, because an operator has helped."""
         self._given_up.clear()
-        self._is_unanswered = self._is_prolonged = False
+        self._has_silent_node = self._is_extended = False
 
-    def _move_end_of_wait(self) -> None:
-        """Call this while the nodes are not equal."""
+    def _adjust_give_up_time(self) -> None:
+        """While the nodes differ, end the wait early for a silent node, or extend it once on a busy machine."""
         now = self._backend.now()
-        if self._is_prolonged:
+        if self._is_extended:
             return
-        if self._is_unanswered and now >= self._due:
-            self._until = now
-        if now >= self._until and Evidence(self.recorder.history).too_busy:
-            self._is_prolonged = True
-            self._until = now + self.busy_extra_ns
+        if self._has_silent_node and now >= self._deadline_at:
+            self._give_up_at = now
+        if now >= self._give_up_at and Evidence(self.recorder.history).too_busy:
+            self._is_extended = True
+            self._give_up_at = now + self.busy_extra_ns
 
     async def stay_quiet(self, quiet: Quiet) -> None:
-        """In place of `converge`, send nothing.  `final_reads` then repeats reads only as `quiet` allows."""
+        """Wait without sending anything.  A plan may ask for this in place of `converge`, whose reads could repair a
+        node.
+
+        `final_reads` then retries for at most `quiet.rereads_ns`.
+        """
         await sleep(self._backend, quiet.for_ns)
         now = self._backend.now()
-        self._until = self._due = now + quiet.rereads_ns
+        self._give_up_at = self._deadline_at = now + quiet.rereads_ns
         self.recorder.node(self.plan.core[0], QUIET, now, now, 0, {"for_ns": quiet.for_ns})
 
     def _is_settled(self, state: Hashable) -> bool:
-        """Whether the newest comparison, which gave `state`, ends the wait."""
+        """Return whether the wait can end after a poll that has found `state`.  A state of None means that the nodes
+        differ.
+        """
         if state is None:
             return False
-        if not self.awaits_writes or self._backend.now() >= self._due:
+        if not self.awaits_writes or self._backend.now() >= self._deadline_at:
             return True
         if state not in self._lacks_writes:
-            self._arrived_at = self._backend.now()
+            self._last_progress_at = self._backend.now()
             self._lacks_writes[state] = self.lacks_writes()
-        return not self._lacks_writes[state] and not self._awaits_repeats
+        return not self._lacks_writes[state] and not self._awaits_duplicates
 
     @cached_property
-    def _awaits_repeats(self) -> bool:
-        """A job that is delivered again has its second effect only after a lease."""
+    def _awaits_duplicates(self) -> bool:
+        """Whether to wait out the deadline for duplicate jobs.  A job is delivered again only after its lease has
+        expired.
+        """
         return awaits_repeats(self.recorder.history)
 
     @property
-    def _backlogs_max(self) -> int:
+    def _deadline_restarts_max(self) -> int:
         has_workers = any(workload_of(entry).background for entry in self.plan.objects)
         return BACKGROUND_BACKLOGS_MAX if has_workers else BACKLOGS_MAX
 
     def _answers_old_requests(self) -> bool:
-        if not self.plan.awaits_backlog or self._backlogs >= self._backlogs_max:
+        """Return whether a request has recently succeeded after its timeout, and the deadline may still restart."""
+        if not self.plan.awaits_backlog or self._deadline_restarts >= self._deadline_restarts_max:
             return False
-        recently = self._backend.now() - self.deadline_ns // RECENT
+        recently = self._backend.now() - self.deadline_ns // RECENT_DIVISOR
         return any(at is not None and at >= recently for at in (self.recorder.answered_late_at, self._read_late_at))
 
-    def _works_off_backlog(self) -> bool:
+    def _is_clearing_backlog(self) -> bool:
+        """Return whether the subject shows a recent sign of a backlog, and the deadline may still restart."""
         if self._answers_old_requests():
             return True
-        if self._arrived_at is None or self._backlogs >= self._backlogs_max:
+        if self._last_progress_at is None or self._deadline_restarts >= self._deadline_restarts_max:
             return False
-        return self._arrived_at >= self._due - max(self.deadline_ns // RECENT, self._batch_ns)
+        return self._last_progress_at >= self._deadline_at - max(self.deadline_ns // RECENT_DIVISOR, self._batch_ns)
 
-    def _begin_deadline_again(self) -> None:
-        """The history says so, because checkers count the deadline from here."""
+    def _restart_deadline(self) -> None:
+        """Start the deadline again from now.  Record that, because the checkers must count from here, too."""
         now = self._backend.now()
-        self._backlogs += 1
-        self._due = now + self.deadline_ns
-        self._until = now + DEADLINE_GRACE * self.deadline_ns
+        self._deadline_restarts += 1
+        self._deadline_at = now + self.deadline_ns
+        self._give_up_at = now + DEADLINE_GRACE * self.deadline_ns
         self.recorder.node(self.core[0], BACKLOG, now, now, 0, {})
 
     def lacks_writes(self) -> bool:
-        """Whether the equal answers of the newest comparison lack an acknowledged write."""
-        return lacks_writes(self.recorder.history, self._polled_from)
+        """Return whether the equal answers of the latest poll lack an acknowledged write."""
+        return lacks_writes(self.recorder.history, self._poll_start_index)
 
     def _drains_early(self, entry: ObjectEntry) -> bool:
-        """Whether the object is a queue whose redeliveries need no wait, because they are allowed."""
+        """Return whether the object is a queue that may deliver duplicates, so that the run need not wait for any."""
         return self.awaits_writes and workload_of(entry).drains and may_repeat(self.recorder.history.header, entry)
 
     async def _await_deadline(self) -> None:
-        """Give owned keys and queues their time.  No comparison of reads shows that they have come to rest."""
+        """Wait until the deadline if the plan has queues, or keys that only one node writes ("owned" keys).
+
+        Comparing reads cannot show that these objects are quiescent.  The wait ends early if `drain_early` finds all
+        messages.
+        """
         objects = self.plan.objects
-        slow = [entry for entry in objects if workload_of(entry).owned or workload_of(entry).drains]
-        if not slow:
+        uncompared = [entry for entry in objects if workload_of(entry).owned or workload_of(entry).drains]
+        if not uncompared:
             return
-        if all(map(self._drains_early, slow)) and await drain_early(self, self._backend, slow, until=self._due):
+        if all(map(self._drains_early, uncompared)) and await drain_early(
+            self, self._backend, uncompared, until=self._deadline_at
+        ):
             return
-        if self._backend.now() < self._due:
-            await sleep(self._backend, self._due - self._backend.now())
+        if self._backend.now() < self._deadline_at:
+            await sleep(self._backend, self._deadline_at - self._backend.now())
 
     def _pause_ns(self) -> int:
-        """Pauses shorten again before the deadline, so that nodes that are equal in time are seen so in time."""
+        """Return the pause before the next poll.
+
+        Pauses grow with the time waited.  They shrink again just before the deadline, so that nodes that converge in
+        time are also seen to do so.
+        """
         if not (self.plan.recovery and self.plan.recovery.slower_polls):
             return self.poll_ns
         now = self._backend.now()
-        waited, ahead = now - self._due + self.deadline_ns, self._until - now
-        if now < self._due:
-            ahead = min(ahead, (self._due - now) // 2)
-        return max(self.poll_ns, min(waited // PAUSES_IN_WAIT, ahead))
+        waited_ns = now - (self._deadline_at - self.deadline_ns)
+        longest_ns = self._give_up_at - now
+        if now < self._deadline_at:
+            longest_ns = min(longest_ns, (self._deadline_at - now) // 2)
+        return max(self.poll_ns, min(waited_ns // BACKOFF_DIVISOR, longest_ns))
 
     async def final_reads(self) -> None:
-        """Read each object on each core node, and again if the nodes have changed meanwhile.
+        """Read each object on each core node, and do so again if the nodes have changed meanwhile.
 
-        A write that timed out can still take effect.  Final actions that change an object come last, and only once.
+        They can still change, because a write that timed out may take effect late.  Final actions that modify an
+        object, such as the dequeues that empty a queue, come last and run only once.
         """
-        probes, last = self.probes(), self._final_requests()
+        probes, requests = self.probes(), self._final_requests()
         await self._await_deadline()
         while True:
-            for read, reads in last:
-                if reads and read not in probes:
+            for read, is_read in requests:
+                if is_read and read not in probes:
                     await self._read(read, final=True)
-            if await self._unchanged():
+            if await self._await_stable_state():
                 break
             await sleep(self._backend, self.poll_ns)
-        for op, reads in last:
-            if not reads and workload_of(self.recorder.objects[op.object]).drains:
-                self._load = self._load or Evidence(self.recorder.history)
-                await drain(self, self._backend, op, self._load)
-            elif not reads:
+        for op, is_read in requests:
+            if not is_read and workload_of(self.recorder.objects[op.object]).drains:
+                self._load_evidence = self._load_evidence or Evidence(self.recorder.history)
+                await drain(self, self._backend, op, self._load_evidence)
+            elif not is_read:
                 await self.survey(self.core, op, final=True, writes=True)
 
     async def read_again(self, *, role: str) -> None:
-        """Send each final read once more, and drain the queues again.  `role` ends the names of the processes."""
+        """Send each final read once more, and drain the queues again.  `role` marks these requests in the history."""
         self._final_role = role
-        for op, reads in self._final_requests():
-            if reads:
+        for op, is_read in self._final_requests():
+            if is_read:
                 await self.survey(self.core, op, final=True)
-            elif self._load is not None and workload_of(self.recorder.objects[op.object]).drains:
-                await drain(self, self._backend, op, self._load)
+            elif self._load_evidence is not None and workload_of(self.recorder.objects[op.object]).drains:
+                await drain(self, self._backend, op, self._load_evidence)
 
     def _final_requests(self) -> list[tuple[Op, bool]]:
-        """Return each with whether it only reads."""
+        """Return the final requests of all objects, each as (operation, whether it only reads)."""
         objects = self.plan.objects
-        last = [(Op(entry.name, entry.type, op.action, op.value), op.reads) for entry in objects for op in entry.finals]
-        return last + [(op, True) for entry in objects for op in self._covering_reads(entry)]
+        requests = [
+            (Op(entry.name, entry.type, op.action, op.value), op.reads) for entry in objects for op in entry.finals
+        ]
+        return requests + [(op, True) for entry in objects for op in self._covering_reads(entry)]
 
     async def final_members(self) -> None:
-        """Ask for the members until each core node lists the core and no node that has left, or the time is over."""
+        """If the run checks membership, record each core node's final list of members.
+
+        First wait, for a limited time, until each list has all core nodes and none of the nodes that have left.
+        """
         check = next((check for check in self.recorder.history.header.checks if check.name == CHECK), None)
         if check is None:
             return
@@ -316,23 +381,30 @@ class Observer:
             await sleep(backend, wait_ns // MEMBERS_POLLS)
         await self.survey(self.core, question, final=True)
 
-    async def _unchanged(self) -> bool:
-        """Wait until the nodes are equal.  Return whether they have the same state as before, or the time is over."""
+    async def _await_stable_state(self) -> bool:
+        """Poll with final reads until the nodes agree.
+
+        Return True if the final reads can stand: the state is the one that the nodes agreed on before, or the time is
+        over.
+        """
         while True:
             state = await self._common_state(final=True)
-            if self._backend.now() >= self._until:
+            if self._backend.now() >= self._give_up_at:
                 return True
             if self._is_settled(state):
-                before, self._agreed = self._agreed, state
+                before, self._agreed_state = self._agreed_state, state
                 return state == before
             await sleep(self._backend, self.poll_ns)
 
     async def _common_state(self, *, final: bool) -> Hashable:
-        """Return the state that all core nodes have.  None if a node has another one, or did not answer."""
+        """Send each probe to all core nodes.  Return their common state, or None if they differ or a node did not
+        answer.
+        """
         common = []
-        self._polled_from = len(self.recorder.history.events)
+        self._poll_start_index = len(self.recorder.history.events)
         probes = self.probes()
-        self._is_unanswered &= not probes
+        if probes:
+            self._has_silent_node = False  # `_read` sets it again
         for probe in probes:
             answers = await self._read(probe, final=final)
             states = {self.state(probe, answer) if answer.outcome == "ok" else None for answer in answers.values()}
@@ -340,11 +412,13 @@ class Observer:
         return None if None in common else tuple(common)
 
     async def _read(self, op: Op, *, final: bool) -> dict[int, Answer]:
-        """Ask each core node.  If followers refuse, return only the leader's answer.
+        """Send a read to each core node, retry it where it fails, and return the answers.
 
-        A node whose read fails is asked again by itself: on a lossy network, all nodes may never answer at once.  A
-        node that stays silent for a whole deadline is not waited for again.  A node that is still starting need not be
-        a follower.
+        Only the failed nodes are retried, because on a lossy network all nodes may never answer in the same round.  A
+        node that stays silent for a whole deadline is not waited for again.
+
+        If the load has shown that only the leader serves this read, the successful answers are enough, and only they
+        are returned.  But a node that is still starting is waited for, because it need not be a follower.
         """
         backend = self._backend
         until = backend.now() + self.deadline_ns
@@ -355,21 +429,22 @@ class Observer:
             if len(failed) < len(answers) and not awaits_start and self._followers_refuse(op):
                 return {node: answer for node, answer in answers.items() if node not in failed}
             if backend.now() >= until and self._answers_old_requests():
-                self._begin_deadline_again()
-                until = self._due
+                self._restart_deadline()
+                until = self._deadline_at
             if backend.now() >= until:
                 self._given_up.update(failed)
             if self._given_up.issuperset(failed):
-                self._is_unanswered = True
+                self._has_silent_node = True
                 break
             await sleep(backend, self.poll_ns)
             answers |= await self.survey([node for node in failed if node not in self._given_up], op, final=final)
         return answers
 
     def _followers_refuse(self, op: Op) -> bool:
-        if self._load is None and op.object:
-            self._load = Evidence(self.recorder.history)
-        return self._load is not None and self._load.serving(op.type, op.action).followers_refuse
+        """Return whether the load has shown that only the leader serves `op`."""
+        if self._load_evidence is None and op.object:
+            self._load_evidence = Evidence(self.recorder.history)
+        return self._load_evidence is not None and self._load_evidence.serving(op.type, op.action).followers_refuse
 
     def survey(
         self,
@@ -382,21 +457,28 @@ class Observer:
         role: str = "",
         timeout_ns: int | None = None,
     ) -> Future[dict[int, Answer]]:
-        """Send one operation to several nodes at once, and return their answers."""
-        numbers: dict[int, int] = {}
+        """Send one operation to several nodes at once, and return a future of their answers by node.
+
+        - `final` marks the requests as final reads in the history.
+        - `writes` says that the operation changes something, so that a timeout is recorded as unknown and not as
+          failed.
+        - `recorded=False` keeps the requests out of the history.
+        - `role` ends the name of the client's process in the history.  Checkers tell the steps of a run apart by it.
+        """
+        op_ids: dict[int, int] = {}
 
         def started(node: int) -> None:
             if recorded:
-                number, now = numbers.setdefault(node, self._number()), self._backend.now()
+                number, now = op_ids.setdefault(node, self._number()), self._backend.now()
                 process = f"{OBSERVER}{node}.{role or (self._final_role if final else 'quiesce')}"
-                asked = {"object": op.object, "action": op.action, "value": op.value, "final": final}
-                self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **asked))
+                fields = {"object": op.object, "action": op.action, "value": op.value, "final": final}
+                self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **fields))
 
         def answered(node: int, answer: Answer) -> None:
             if recorded:
                 self.recorder.record(
                     Complete(
-                        op=numbers[node],
+                        op=op_ids[node],
                         t=self._backend.now(),
                         outcome="fail" if answer.outcome == "info" and not writes else answer.outcome,  # type: ignore[arg-type]
                         value=answer.value,
@@ -408,6 +490,7 @@ class Observer:
                 )
 
         def answered_late() -> None:
+            # A late answer shows a backlog only if the request was sent while the load was still being answered.
             end_of_backlog = self.recorder.answered_late_at
             if end_of_backlog is not None and sent_at <= end_of_backlog:
                 self._read_late_at = self._backend.now()

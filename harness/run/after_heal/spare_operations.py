@@ -1,8 +1,15 @@
-"""Hands out a plan's spare operations to the repeated load.
+"""Hands out a plan's *spare operations* to the steps that send requests after the load.
 
-A user's system may reject a value that it has seen, and a user's checker may call that value a duplicate.  So a user's
-write that may have taken effect is never sent again, and such writes can run out.  Reads may repeat.  So may the only
-spare write of our own workloads, `fenced-write`, which is judged by its token.
+After the heal, the harness sends each action of the load once more (`repeated_load`).  For a user's own action, such as
+`book`, it cannot invent a valid argument.  So the plan has a limited supply of operations that the workload has
+generated, but that the load does not send.
+
+The supply of writes can run out.  A user's system may reject a value that it has seen, and a user's checker may report
+it as a duplicate.  So a user's write that may have taken effect is never sent again.  Reads can be reused.  So can
+`fenced-write`, the only spare write of the bundled workloads, which is judged by its token.
+
+Callers try a request again and again until a deadline.  `Stock` rations the operations, so that some are left for a try
+at the deadline.
 """
 
 from __future__ import annotations
@@ -14,13 +21,13 @@ from harness.plan.plan import Plan
 from harness.plan.workloads.workload import Draft
 
 RESERVE_SHARE = 0.125
-"""This share is kept for further tries of the series that has begun."""
+"""The share of the operations that is reserved for retries.  No new test begins once only these are left."""
 SPENDING_SHARE = 0.125
-"""A failing series tries at the pace at which this share of what is left would last until its deadline."""
+"""The share of the remaining operations that the retries of one request should use up by their deadline."""
 
 
 class Stock:
-    """The spare operations of one action."""
+    """The spare operations of one action.  `left` has the unused ones, and the next to send is `left[0]`."""
 
     def __init__(self, drafts: Sequence[Draft]) -> None:
         self.left = deque(drafts)
@@ -28,26 +35,37 @@ class Stock:
 
     @property
     def allows_new_series(self) -> bool:
+        """Whether more than the reserve is left, so that a new test (a `Series` of the repeated load) may begin."""
         return len(self.left) > self._reserve
 
     def advance(self, *, may_repeat: bool) -> None:
+        """Move on to the next operation.  With `may_repeat`, the current one goes to the back, and is
+        used again later.
+        """
         used = self.left.popleft()
         if may_repeat:
             self.left.append(used)
 
     def pause_ns(self, used_in_round: int, time_left_ns: int) -> int:
-        """Return the pause between rounds of tries that leaves operations for a try at the deadline."""
+        """Return how long to pause after a failed round of tries that has used `used_in_round` operations.
+
+        For example, with 80 operations left, retries may spend 10.  A round that has used 2 is followed by a pause of a
+        fifth of the remaining time.
+        """
         share_of_time = used_in_round / (SPENDING_SHARE * len(self.left))
         return int(min(share_of_time, 1) * time_left_ns)
 
 
 Stocks = dict[str, dict[str, Stock]]
-"""By workload and action."""
+"""The stocks of a run, by the name of the workload and then by action."""
 
 
 def stocks_of(plan: Plan) -> Stocks:
+    """Return full stocks of the plan's spare operations."""
+    if plan.recovery is None:
+        return {}
     stocks: Stocks = {}
-    for name, drafts in plan.recovery.spare_operations.items() if plan.recovery else ():
+    for workload, drafts in plan.recovery.spare_operations.items():
         actions = dict.fromkeys(action for action, _, _ in drafts)
-        stocks[name] = {action: Stock([draft for draft in drafts if draft[0] == action]) for action in actions}
+        stocks[workload] = {action: Stock([draft for draft in drafts if draft[0] == action]) for action in actions}
     return stocks

@@ -1,18 +1,25 @@
-"""Leaves each node of a role with `workers = true` alone with new work.  `checkers.service.workers` is the judge.
+"""Tests each background worker on its own after the heal, to find one that no longer takes work.
 
-A restart would mend a stuck worker before its turn.  So the others are first only paused, or cut off if their role
-allows no pause.  Such a worker may still be handed a job, so new jobs keep coming until any one is done.
+A *worker* is a node of a role with `workers = true`.  If one of three workers is stuck, the other two do all jobs, and
+no client notices.  So each worker gets a *turn*: the harness keeps the other workers away, submits new work, and waits
+until some of it is done.  `Recovery` calls this last, and `checkers.service.workers` judges the turns.
 
-A paused worker may also hold a lease, or a lock that only the end of its connection frees.  So a worker that has done
-nothing within the deadline is only a suspect.  When all have had their first turn, each suspect gets further ones:
+Killing the others would restart them, and so fix a stuck worker before its own turn.  So in the first turns they are
+only paused, or partitioned off if their role allows no pause.  The broker may still hand a job to such a worker, so the
+harness keeps submitting until any one job is done.
 
-1. Workers that have worked are killed, and other suspects are paused.  This turn has the time for a takeover, too.
-2. If another suspect may hold the lock, all others are killed.  These are then no longer tested.
+A paused worker may also hold a lease, or a lock that is freed only when its connection closes.  So a worker that has
+done nothing within the deadline is only a *suspect*. After all first turns, each suspect gets up to two more, with
+extra time for a takeover:
 
-The turns end with the first worker that fails its last turn.  If a role allows only kills, a run tests one worker.
+1.  The workers that have passed are killed, and the other suspects are paused.
+2.  If that fails too, one of those suspects may hold the lock.  So all others are killed.  They have then been
+   restarted, and are no longer tested.
 
-The history has the turns as events of the workers, and not as faults.  A fault would excuse what came before it, and
-would count as evidence for claims.
+The test ends with the first worker that fails its last turn.  If a role allows only kills, a run tests just one worker.
+
+The history records the turns as events of the workers, and not as faults.  A fault would excuse what happened before
+it, and would count as evidence that the subject tolerates such faults.
 """
 
 from __future__ import annotations
@@ -35,26 +42,32 @@ from harness.backends.backend import Answer, FaultDone, Op
 from harness.plan.custom import workload_of
 from harness.plan.limits import SECOND
 from harness.plan.plan import byzantine_seats, nodes_under
-from harness.run.after_heal.long_wait import Patience
+from harness.run.after_heal.long_wait import LongWaitTimer
 from harness.run.after_heal.new_requests import new_write, reads_of
-from harness.run.after_heal.observer import PAUSES_IN_WAIT, Observer
+from harness.run.after_heal.observer import BACKOFF_DIVISOR, Observer
 from harness.run.after_heal.spare_operations import Stocks
 from harness.run.faults.nemesis import Faults
 from harness.run.tasks import Future, sleep
 from harness.subjects.roles import KEEP_AWAY
 
 TAKEOVER_NS = 60 * SECOND
-"""A standby has so much longer than the deadline.  Common leases and sessions last 15 to 60 s."""
+"""The time that a suspect gets on top of the deadline, to take over.  Common leases and sessions last 15 to 60 s."""
 PAUSE, PARTITION, KILL = KEEP_AWAY
 DEQUEUES_MAX = 20
-_ROLE = f"{ALONE}.{RECOVERY}"
+"""The maximum number of dequeues on one node in one poll."""
+_PROCESS_SUFFIX = f"{ALONE}.{RECOVERY}"
+"""Marks the requests of the turns in the history."""
 
 Away = dict[str, list[int]]
-"""The workers that each means keeps away."""
+"""The workers to keep away during a turn, by the kind of fault that does it: PAUSE, PARTITION or KILL."""
 
 
 class WorkerTurns:
-    """`values` and `spare` give writes that the run has not sent.  `ending` gives the history since the final reads."""
+    """Gives each worker of a run its turns.
+
+    `values` yields unused numbers for new writes, and `spare` has the plan's unused operations.  `ending` returns the
+    history since the final reads began.
+    """
 
     def __init__(
         self, observer: Observer, faults: Faults, values: Iterator[int], spare: Stocks, ending: Callable[[], History]
@@ -65,100 +78,124 @@ class WorkerTurns:
         self._load = Evidence(observer.recorder.history)
 
     async def take_turns(self) -> None:
+        """Test the workers of each role, and stop at the first worker that fails."""
         if self._load.crashes:  # `crashes` reports this run, and the crashed node may be the broker
             return
         for role in self._plan.roles:
-            if role.workers and not await self._each_works(role):
+            if role.workers and not await self._test_role(role):
                 return
 
-    async def _each_works(self, role: Role) -> bool:
+    async def _test_role(self, role: Role) -> bool:
+        """Give each worker of `role` its first turn, and then test the suspects.  Return False if a
+        worker has failed.
+        """
         workers = self._workers_of(role)
-        means = [word for word in KEEP_AWAY if role.allows(word) and self._is_possible(word, role)]
-        if len(workers) > 1 and not means:
-            self._leave_out(workers, f"no pause, partition or kill may hit the role {role.name}")
+        fault_kinds = [kind for kind in KEEP_AWAY if role.allows(kind) and self._is_possible(kind, role)]
+        if len(workers) > 1 and not fault_kinds:
+            self._record_untested(workers, f"no pause, partition or kill may hit the role {role.name}")
             return True
-        if not self._entries(self._observer.core[0]):
-            self._leave_out(workers, "the load has no write that the harness could repeat")
+        if not self._writable_objects(self._observer.core[0]):
+            self._record_untested(workers, "the load has no write that the harness could repeat")
             return True
-        gentle = next((word for word in means if word != KILL), None)
+        gentle_fault = next((kind for kind in fault_kinds if kind != KILL), None)
         suspects = []
         for worker in workers:
             others = [node for node in workers if node != worker]
-            if gentle is None or not await self._works(worker, {gentle: others}, self._observer.deadline_ns):
+            if gentle_fault is None or not await self._run_turn(
+                worker, {gentle_fault: others}, self._observer.deadline_ns
+            ):
                 suspects.append(worker)
-        return await self._suspects_work(suspects, workers, gentle, may_kill=KILL in means)
+        return await self._test_suspects(suspects, workers, gentle_fault, may_kill=KILL in fault_kinds)
 
-    async def _suspects_work(
-        self, suspects: list[int], workers: list[int], gentle: str | None, *, may_kill: bool
+    async def _test_suspects(
+        self, suspects: list[int], workers: list[int], gentle_fault: str | None, *, may_kill: bool
     ) -> bool:
+        """Give each suspect its further turns.  Return False if one fails its last turn.
+
+        `gentle_fault` is PAUSE or PARTITION, which restart no worker.  It is None if the role allows neither.
+        """
         within_ns = self._observer.deadline_ns + TAKEOVER_NS
-        for place, worker in enumerate(suspects):
-            others, waiting = [node for node in workers if node != worker], suspects[place + 1 :]
-            if gentle and may_kill and waiting:
-                proven = [node for node in others if node not in waiting]
-                if await self._works(worker, {KILL: proven, gentle: waiting}, within_ns):
+        for index, worker in enumerate(suspects):
+            others, waiting = [node for node in workers if node != worker], suspects[index + 1 :]
+            if gentle_fault and may_kill and waiting:
+                passed = [node for node in others if node not in waiting]
+                if await self._run_turn(worker, {KILL: passed, gentle_fault: waiting}, within_ns):
                     continue
-            means = gentle if gentle and not may_kill else KILL
-            if not await self._works(worker, {means: others}, within_ns, is_last=True):
+            fault_kind = gentle_fault if gentle_fault and not may_kill else KILL
+            if not await self._run_turn(worker, {fault_kind: others}, within_ns, is_last=True):
                 return False
-            if means == KILL:
-                self._leave_out(waiting, f"the turn of node {worker} has restarted it")
+            if fault_kind == KILL:
+                self._record_untested(waiting, f"the turn of node {worker} has restarted it")
                 break
         return True
 
     def _workers_of(self, role: Role) -> list[int]:
-        """The seed draws the order, because a run may test only the first."""
+        """Return the role's workers that must still work.  The seed shuffles them, because a run may test only the
+        first.
+        """
         gone = {*nodes_under(Leave, self._plan.faults), *byzantine_seats(self._plan), *self._faults.removed}
         workers = [node for node in role.nodes if node not in gone and node not in self._observer.recorder.excused]
         stream(self._plan.seed, "workers", role.name).shuffle(workers)
         return workers
 
-    def _is_possible(self, means: str, role: Role) -> bool:
-        return self._plan.cluster.nodes > 1 and not self._faults.obstacles_to(self._fault(means, role.nodes[:1]))
+    def _is_possible(self, fault_kind: str, role: Role) -> bool:
+        """Return whether the backend can inject this kind of fault into a node of `role`."""
+        return self._plan.cluster.nodes > 1 and not self._faults.obstacles_to(self._fault(fault_kind, role.nodes[:1]))
 
-    def _leave_out(self, workers: Sequence[int], why: str) -> None:
+    def _record_untested(self, workers: Sequence[int], why: str) -> None:
         for worker in sorted(workers):
             self._record(worker, NEVER_ALONE, why=why)
 
     # One turn
 
-    async def _works(self, worker: int, away: Away, within_ns: int, *, is_last: bool = False) -> bool:
-        away = {means: sorted(nodes) for means, nodes in away.items() if nodes}
+    async def _run_turn(self, worker: int, away: Away, within_ns: int, *, is_last: bool = False) -> bool:
+        """Keep the workers in `away` away, submit work, and bring them back.  Return whether `worker` did some within
+        `within_ns`.
+        """
+        away = {fault_kind: sorted(nodes) for fault_kind, nodes in away.items() if nodes}
         present = [node for node in self._observer.core if all(node not in nodes for nodes in away.values())]
-        takers = [worker] if worker in present or not present else present
-        entries = self._entries(takers[0])
+        # The nodes that get the requests: the worker itself if it serves clients, or else the other core nodes.
+        entry_nodes = [worker] if worker in present or not present else present
+        entries = self._writable_objects(entry_nodes[0])
         objects = [entry.name for entry in entries]
         by_answer = [entry.name for entry in entries if _is_done_when_answered(entry)]
         self._record(worker, ALONE, away=away, is_last=is_last, objects=objects, by_answer=by_answer)
-        in_force, errors = [], []
-        for fault in [self._fault(means, nodes) for means, nodes in away.items()]:
-            if error := await _carried_out(self._backend.inject, fault):
+        active_faults, errors = [], []
+        for fault in [self._fault(fault_kind, nodes) for fault_kind, nodes in away.items()]:
+            if error := await _call_backend(self._backend.inject, fault):
                 errors.append(error)
             else:
-                in_force.append(fault)
-        has_worked = not errors and await self._feed(worker, entries, takers, within_ns, is_last=is_last)
-        errors += [await _carried_out(self._backend.lift, fault) for fault in in_force]
+                active_faults.append(fault)
+        has_worked = not errors and await self._submit_until_done(
+            worker, entries, entry_nodes, within_ns, is_last=is_last
+        )
+        errors += [await _call_backend(self._backend.lift, fault) for fault in active_faults]
         self._record(worker, ALONE_ENDED, error="; ".join(filter(None, errors)))
         return has_worked
 
-    async def _feed(
-        self, worker: int, entries: list[ObjectEntry], takers: list[int], within_ns: int, *, is_last: bool
+    async def _submit_until_done(
+        self, worker: int, entries: list[ObjectEntry], entry_nodes: list[int], within_ns: int, *, is_last: bool
     ) -> bool:
-        """Send new work in ever longer pauses.  Return whether some was done in time.
+        """Submit new work at growing intervals, until each of `entries` shows some as done.  Return whether that was in
+        time.
 
-        A slow worker first does the jobs of earlier turns.  Its time begins again with each of these, and it gets no
-        more work meanwhile.  They do not end the turn, because a later stage may show what another worker has done.
+        A slow worker may first do the jobs of earlier turns.  Each of those restarts its time, and it gets no more work
+        meanwhile.  But they do not end the turn, because a later stage of a pipeline may show what another worker has
+        done.
+
+        A last turn goes into *overtime* when its time is over.  It has failed by then, but in the simulator it
+        continues for the plan's long wait, so that the verdict can tell a slow worker from a stuck one.
         """
-        backend, begun = self._backend, self._backend.now()
-        patience = Patience(self._observer, backend, since=begun)
+        backend, started_at = self._backend, self._backend.now()
+        overtime_timer = LongWaitTimer(self._observer, backend, since=started_at)
         written: list[Op] = []
         shown_before: set[int] | None = None
-        due, next_write_at, is_overtime = begun + within_ns, begun, False
-        await sleep(backend, self._observer.poll_ns)  # the last work of the others may still be under way
+        deadline_at, next_write_at, is_overtime = started_at + within_ns, started_at, False
+        await sleep(backend, self._observer.poll_ns)  # the last work of the others may still be in flight
         while True:
             asked_at = backend.now()
             for entry in entries:
-                await self._look(entry, takers, written)
+                await self._read_results(entry, entry_nodes, written)
             ending = Evidence(self._ending())
             *_, turn = turns(ending)
             entries = undone(ending, turn)
@@ -166,23 +203,23 @@ class WorkerTurns:
                 return not is_overtime
             shown = numbers_shown(ending, turn)
             if shown_before is not None and shown != shown_before:
-                due, next_write_at = asked_at + within_ns, asked_at + self._observer.deadline_ns // 2
+                deadline_at, next_write_at = asked_at + within_ns, asked_at + self._observer.deadline_ns // 2
             shown_before = shown
-            if asked_at >= due and not is_overtime:
+            if asked_at >= deadline_at and not is_overtime:
                 if not is_last:
                     return False
                 is_overtime = True
                 self._record(worker, OVERTIME)
             if asked_at >= next_write_at:
                 for entry in entries:
-                    written += await self._write(entry, takers)
+                    written += await self._write(entry, entry_nodes)
             if not is_overtime:
-                pause_ns = max(self._observer.poll_ns, (backend.now() - begun) // PAUSES_IN_WAIT)
-                await sleep(backend, max(0, min(pause_ns, due - backend.now())))
-            elif not await patience.pause():
+                pause_ns = max(self._observer.poll_ns, (backend.now() - started_at) // BACKOFF_DIVISOR)
+                await sleep(backend, max(0, min(pause_ns, deadline_at - backend.now())))
+            elif not await overtime_timer.pause():
                 return False
 
-    def _entries(self, node: int) -> list[ObjectEntry]:
+    def _writable_objects(self, node: int) -> list[ObjectEntry]:
         """Return one object of each workload for which the harness has new writes."""
         firsts: dict[str, ObjectEntry] = {}
         for entry in self._plan.objects:
@@ -192,14 +229,18 @@ class WorkerTurns:
         return list(firsts.values())
 
     def _spare_actions(self, entry: ObjectEntry) -> list[str]:
-        """Return the writes of a workload without `example` that the load has seen succeed, and that need no read."""
+        """Return the actions whose spare operations can serve as new work, for a workload without an `example` write.
+
+        They must be writes that have succeeded during the load, and whose value does not depend on an earlier read.
+        """
         served = {op.action for op in self._load.on(entry.name)[0] if op.ok}.difference(entry.reads)
         stocks = self._spare.get(entry.workload, {}).items()
         return [action for action, stock in stocks if action in served and stock.left and stock.left[0][2] is None]
 
     def _example_write(self, entry: ObjectEntry, node: int, number: int) -> Op | None:
+        """Return the workload's example write with `number` as its value, or None if `node` can take none."""
         workload = workload_of(entry)
-        if workload.drains:  # workers need not know a new queue
+        if workload.drains:  # use the load's queue, because the workers may not listen on a new one
             return Op(entry.name, entry.type, *workload.new_write(number))
         return new_write(self._plan, entry, node, number)
 
@@ -212,51 +253,57 @@ class WorkerTurns:
             _, value, _ = self._spare[entry.workload][action].left.popleft()
             yield Op(entry.name, entry.type, action, value)
 
-    async def _write(self, entry: ObjectEntry, takers: list[int]) -> list[Op]:
-        """Try one node after the other, because only a leader may take writes.  Return what was sent."""
+    async def _write(self, entry: ObjectEntry, entry_nodes: list[int]) -> list[Op]:
+        """Submit new work to one node after the other until one accepts it, as only a leader may.  Return all that was
+        sent.
+        """
         sent = []
-        for node in takers:
+        for node in entry_nodes:
             writes = list(self._new_writes(entry, node))
             sent += writes
             if "ok" in [(await self._send(node, write, writes=True)).outcome for write in writes]:
                 break
         return sent
 
-    async def _look(self, entry: ObjectEntry, takers: list[int], written: list[Op]) -> None:
+    async def _read_results(self, entry: ObjectEntry, entry_nodes: list[int], written: list[Op]) -> None:
+        """Send the reads that would show whether the work in `written` is done.  The checker finds them
+        in the history.
+        """
         workload = workload_of(entry)
         if _is_done_when_answered(entry):
             return
         if workload.drains:
-            await self._drain(entry, takers)
+            await self._drain(entry, entry_nodes)
             return
         reads = reads_of(entry)
         if workload.covering_reads:
             sent = [(op.action, op.value) for op in written if op.object == entry.name]
             reads = [Op(entry.name, entry.type, *read) for read in workload.covering_reads(sent)]
         for read in reads:
-            await self._observer.survey(takers, read, role=_ROLE)
+            await self._observer.survey(entry_nodes, read, role=_PROCESS_SUFFIX)
 
-    async def _drain(self, entry: ObjectEntry, takers: list[int]) -> None:
-        """Earlier new messages may stand before those of this turn."""
+    async def _drain(self, entry: ObjectEntry, entry_nodes: list[int]) -> None:
+        """Dequeue until the queue is empty, because messages of earlier turns may be ahead of this turn's."""
         dequeue = Op(entry.name, entry.type, entry.finals[0].action, entry.finals[0].value)
-        for node in takers:
+        for node in entry_nodes:
             for _ in range(DEQUEUES_MAX):
                 if (await self._send(node, dequeue, writes=True)).value is None:
                     break
 
     async def _send(self, node: int, op: Op, *, writes: bool) -> Answer:
-        return (await self._observer.survey([node], op, writes=writes, role=_ROLE))[node]
+        return (await self._observer.survey([node], op, writes=writes, role=_PROCESS_SUFFIX))[node]
 
-    def _fault(self, means: str, nodes: Sequence[int]) -> PlannedFault:
+    def _fault(self, fault_kind: str, nodes: Sequence[int]) -> PlannedFault:
+        """Return a fault of this kind that keeps `nodes` away from now until it is lifted."""
         fault: Pause | Kill | Cut
-        if means == PARTITION:
+        if fault_kind == PARTITION:
             rest = [node for node in range(self._plan.cluster.nodes) if node not in nodes]
             links = (link for node in nodes for other in rest for link in ((node, other), (other, node)))
             fault = Cut(links=tuple(sorted(links)))
         else:
-            fault = (Pause if means == PAUSE else Kill)(nodes=tuple(nodes))
+            fault = (Pause if fault_kind == PAUSE else Kill)(nodes=tuple(nodes))
         name, now = f"{ALONE}-{next(self._fault_numbers)}", At(self._backend.now())
-        return PlannedFault(id=name, fault=fault, start=now, duration_ns=None, required=False, what=means)
+        return PlannedFault(id=name, fault=fault, start=now, duration_ns=None, required=False, what=fault_kind)
 
     def _record(self, worker: int, name: str, **data: Any) -> None:
         now = self._backend.now()
@@ -264,16 +311,18 @@ class WorkerTurns:
 
 
 def _has_example(entry: ObjectEntry) -> bool:
+    """Return whether the object's workload has an example write, from which the harness can make new writes."""
     return entry.has_code and bool(workload_of(entry).example[0])
 
 
 def _is_done_when_answered(entry: ObjectEntry) -> bool:
+    """Return whether the answer to a write already shows that the work is done, so that no read is needed."""
     workload = workload_of(entry)
     return not workload.drains and (workload.linearizable or not reads_of(entry))
 
 
-def _carried_out(action: Callable[[PlannedFault, FaultDone], None], fault: PlannedFault) -> Future[str]:
-    """Return the problem, or "" if there was none."""
+def _call_backend(action: Callable[[PlannedFault, FaultDone], None], fault: PlannedFault) -> Future[str]:
+    """Call the backend's `inject` or `lift` with `fault`.  Return a future of its error, which is "" on success."""
     problem: Future[str] = Future()
     action(fault, lambda _, error: problem.set(error or ""))
     return problem

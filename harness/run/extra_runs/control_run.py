@@ -1,11 +1,16 @@
 """Finds out whether a user's action is rightly refused at the end of a run, as a booking is when all seats are sold.
 
-The *control run* sends the same load to a new cluster, without faults.  It begins only at the time when the refusals
-had begun after the heal.  If the action succeeds there at first, and is refused in the same way at the end, then the
-requests alone cause the refusal.  A system that a fault has broken serves in the control run, and a system that stops
-at a certain time never serves in it.  `checkers.service.lasting_refusals` compares the two runs.
+After the heal, the harness sends each action of the load again.  If one is refused for good, a fault may have broken
+the subject, or the refusal may be correct.  The harness cannot know which, so the verdict is unknown.  `execute` then
+makes a *control run*: the same load on a new cluster, without faults.  If the action first succeeds there and is
+refused at the end in the same way, the requests alone cause the refusal.  A subject that a fault has broken would keep
+serving in the control run.  `checkers.service.lasting_refusals` compares the two runs.
 
-The same holds for an action that answers later than clients wait, as a long poll does when no other client is active.
+The load of the control run is delayed until the time at which the refusals began.  So a subject that stops working at a
+fixed time never serves in the control run, and is not excused by it.
+
+All this also applies to an action that answers later than clients wait, as a long poll does when no other client is
+active.
 """
 
 from __future__ import annotations
@@ -23,29 +28,35 @@ from harness.run.records.recorder import Recorder
 from harness.support.activity import doing
 from harness.support.errors import BadInput
 
-CONTROL_SHOWS = "The load of another run, later and without faults."
-"""The field `shows` of a control run's plan."""
+CONTROL_RUN_DESCRIPTION = "The load of another run, later and without faults."
+"""The field `shows` of a control run's plan.  It also marks the plan, so that a control run gets no control run."""
 
 
 def needs_control_run(plan: Plan, verdict: Verdict) -> bool:
-    """Whether a control run could change the outcome.  It cannot if the run has found an unexpected bug."""
-    if plan.shows == CONTROL_SHOWS or (verdict.validity == "invalid" and plan.expect.validity != "invalid"):
+    """Return whether the recovery checker could not decide, and a control run could still change the outcome."""
+    is_control_run = plan.shows == CONTROL_RUN_DESCRIPTION
+    has_unexpected_bug = verdict.validity == "invalid" and plan.expect.validity != "invalid"
+    if is_control_run or has_unexpected_bug:
         return False
-    return any(found.checker == recovery.NAME and found.validity == "unknown" for found in verdict.results)
+    return any(result.checker == recovery.NAME and result.validity == "unknown" for result in verdict.results)
 
 
 def record_control_run(plan: Plan, recorder: Recorder, now: int, run: Callable[[Plan], Evidence]) -> bool:
-    """Make a control run if a user's action is refused or late, and record how it ends.  Return whether it did."""
+    """Make a control run if a user's action was refused or late, and append its result to the original history.
+
+    `run` runs a plan on a new cluster.  Return whether a result was recorded.
+    """
     evidence = Evidence(recorder.history)
     has_refusals = any(not refusal.entry.refusable for refusal in lasting_refusals(evidence))
     if not has_refusals and not recovery.late_users_actions(evidence):
         return False
+    # In reverse order, the earliest failure of each action is the one that stays in the dict.
     first_failures = {op.action: op.start_ns for op in reversed(evidence.recovery) if not op.ok}
     delay_ns = max(first_failures.values())
     try:
-        with doing("repeating the load without faults"):
+        with doing("rerunning the load without faults"):
             control = run(_control_plan(plan, delay_ns))
-    except BadInput:  # the judged run stands, and stays unknown
+    except BadInput:  # the original run keeps its unknown verdict
         return False
     refusals = [refusal.summary for refusal in lasting_refusals(control)]
     recorder.node(0, CONTROL, now, now, 0, {"refusals": refusals, "late": recovery.late_users_actions(control)})
@@ -54,7 +65,13 @@ def record_control_run(plan: Plan, recorder: Recorder, now: int, run: Callable[[
 
 
 def _control_plan(plan: Plan, delay_ns: int) -> Plan:
+    """Return `plan` without its faults, and with all operations delayed by `delay_ns`."""
     operations = tuple(replace(operation, at_ns=operation.at_ns + delay_ns) for operation in plan.operations)
     return replace(
-        plan, shows=CONTROL_SHOWS, operations=operations, load_ns=plan.load_ns + delay_ns, faults=(), enough_ns=None
+        plan,
+        shows=CONTROL_RUN_DESCRIPTION,
+        operations=operations,
+        load_ns=plan.load_ns + delay_ns,
+        faults=(),
+        enough_ns=None,
     )

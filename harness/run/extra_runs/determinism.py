@@ -1,8 +1,12 @@
-"""Runs a program a second time, because native code can read the real clock or real randomness unnoticed.
+"""Reruns a simulated program with the same plan, and compares the traces of the two runs.
 
-A second run also checks the `spares`, which are modules that were imported before the fork.  The first run with spares,
-and each failure, is repeated without them, as a replay would run.  If the traces differ, the subject gets no more
-spares.
+Equal plans must give equal traces, or a failure cannot be reproduced.  But native code can read the real clock or real
+randomness without the simulator noticing.  So `execute` reruns each failure, and a sample of the passing runs.
+
+A rerun also tests the *spares*. These are a cache: modules that were imported ahead of time for the nodes of an asyncio
+program (`harness.backends.simulator.aio.spares`).  They must not change the trace, because a replay runs without them.
+So the first run with spares, and each failure, is rerun without them.  If the traces differ, the spares are switched
+off for this subject, and `execute` starts over.
 """
 
 from __future__ import annotations
@@ -16,19 +20,25 @@ from harness.run.forked import run_plan
 from harness.run.records.recorder import Recorder
 from harness.support.errors import HostError, RunBroken
 
-SECOND_RUN = "a second run, to see whether it repeats: "
+PROGRESS_TITLE = "a second run, to check determinism: "
 RERUN_EVERY = 10
-"""Of the valid runs, those with a seed that is a multiple of this are repeated."""
-MATCHING_RERUNS_MIN, RARE_RERUN_EVERY = 2, 50
-"""When so many second runs have agreed, a timed sweep repeats only one valid run in RARE_RERUN_EVERY."""
+"""A passing run is rerun if its seed is a multiple of this number."""
+MATCHING_RERUNS_MIN = 2
+"""After this many reruns with equal traces, a timed sweep takes the subject to be deterministic."""
+RARE_RERUN_EVERY = 50
+"""From then on, the sweep reruns only one passing run in this many."""
 
 
 class SparesDiffer(Exception):
-    """The run may have gone otherwise without spares.  It must be made again, and will then have none."""
+    """The spares may have changed the run.  They are now switched off, and the caller must make the run again."""
 
 
 def check_spares(first: ForkedBackend, header: Header, obstacles_to: FaultObstacles, *, failed: bool) -> bool:
-    """Return whether a second run was made, which has then had the same trace.  Raises SparesDiffer."""
+    """Rerun `first` without spares, if it had spares and either has `failed` or is the first run to use them.
+
+    Return True if the rerun had the same trace, and False if none was needed.  Raises SparesDiffer if the traces
+    differ.
+    """
     if not isinstance(first, AsyncioBackend):
         return False
     launcher = first.spares_from
@@ -42,7 +52,11 @@ def check_spares(first: ForkedBackend, header: Header, obstacles_to: FaultObstac
 
 
 def blame_spares(first: object) -> None:
-    """Call this if a run has not come to its end, or does not repeat.  Raises SparesDiffer if it had spares."""
+    """If the run `first` had spares, switch them off and raise SparesDiffer.  Otherwise do nothing.
+
+    Call this when a run has broken off, or when its rerun differs.  The spares must be ruled out as the cause before
+    the subject is blamed.
+    """
     if isinstance(first, AsyncioBackend) and first.spares_from is not None:
         give_up_spares(first.spares_from)
         raise SparesDiffer
@@ -51,9 +65,9 @@ def blame_spares(first: object) -> None:
 def difference_of_second_run(
     first: ForkedBackend, second: ForkedBackend, header: Header, obstacles_to: FaultObstacles
 ) -> str:
-    """Return where a second run differs from the first, or "" if their traces are equal."""
+    """Run the plan of `first` on the new backend `second`.  Return where the traces differ, or "" if they are equal."""
     try:
-        run_plan(first.plan, second, Recorder(header), obstacles_to=obstacles_to, title=SECOND_RUN)
+        run_plan(first.plan, second, Recorder(header), obstacles_to=obstacles_to, title=PROGRESS_TITLE)
     except (HostError, RunBroken) as error:
         return f"at its end: {error}"
     return "" if first.trace_hash() == second.trace_hash() else first.difference_to(second)

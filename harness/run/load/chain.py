@@ -1,11 +1,13 @@
-"""Sends the writes to a register as a chain of compare-and-sets, so that none hides a lost one.
+"""Turns the writes to a register into a chain of compare-and-sets, so that a later write cannot hide a lost one.
 
-A plain write replaces whatever the register has, and nobody learns that its value was an old one.  A write of the
-chain expects the value that any client has seen last.  After a loss it fails, and the old value stays for a read.
+Suppose that the register loses the acknowledged write of 5, and falls back to 4.  A plain write of 6 would replace the
+4 before any read sees it.  So the client sends `cas(5, 6)` instead, where 5 is the last value that any client has seen.
+That fails, and the 4 stays until a read finds it.  The clients do this for each operation that the plan marks as
+`chained`.
 
-A subject need not have `cas`, and the plan does not always know whether it has.  So writes stay plain until a write
-and a `cas` have succeeded.  To learn that soon, a node that has just acknowledged a write gets the next one as a `cas`,
-up to TRIALS times in a run.  A subject without `cas` thus keeps its ordinary load.
+A subject need not support `cas`, and the plan does not always know whether it does.  So writes stay plain until both a
+write and a `cas` have succeeded.  To find out early, a node that has just acknowledged a write gets its next one as a
+trial `cas`, at most TRIALS times in a run.  A subject without `cas` thus keeps nearly all of its ordinary load.
 """
 
 from __future__ import annotations
@@ -21,25 +23,30 @@ TRIALS = 3
 
 
 class Chain:
-    """What all clients of a run know together."""
+    """The last value seen in each register, and whether `cas` works.  All clients of a run share one instance."""
 
     def __init__(self) -> None:
         self._seen_last: dict[str, Any] = {}
-        self._succeeded: set[str] = set()  # actions
+        self._succeeded_actions: set[str] = set()
         self._last_writer: int | None = None  # the node of the latest acknowledged write, until it gets a trial
         self._trials = 0
 
     def to_send(self, operation: PlannedOperation, workload: Workload, node: int) -> PlannedOperation | None:
-        """Return a `chained` operation as its client now sends it to `node`."""
+        """Return the operation to send to `node` in place of a `chained` one, or None if the workload chooses to send
+        nothing.
+        """
         if workload.chooses is None:
             return operation
         if operation.action == "write" and not self._turns_into_cas(node):
             return operation
         chosen = workload.chooses(self._seen_last.get(operation.object), "cas", operation.value, 0.0)
-        return chosen and replace(operation, action=chosen[0], value=chosen[1], seen=0.0)
+        if chosen is None:
+            return None
+        return replace(operation, action=chosen[0], value=chosen[1], seen=0.0)
 
     def _turns_into_cas(self, node: int) -> bool:
-        if {"write", "cas"} <= self._succeeded:
+        """Return whether the next write to `node` becomes a `cas`.  If that is a trial, count it."""
+        if {"write", "cas"} <= self._succeeded_actions:
             return True
         if node != self._last_writer or self._trials >= TRIALS:
             return False
@@ -48,8 +55,8 @@ class Chain:
         return True
 
     def note_success(self, operation: PlannedOperation, known: Any) -> None:
-        """`known` is what the operation has told its client about the object."""
+        """Note a successful operation.  `known` is the register's value, as its client knows it afterwards."""
         self._seen_last[operation.object] = known
-        self._succeeded.add(operation.action)
+        self._succeeded_actions.add(operation.action)
         if operation.action == "write":
             self._last_writer = operation.node

@@ -1,14 +1,20 @@
-"""The clients, which send the operations of a plan to the nodes.
+"""The clients, which send a plan's operations to the nodes and record each invocation and completion.
 
-A client has one request in flight, and queues others whose planned start has come.  If any client may send such a
-request, a spare client of its node takes it instead.
+The runner creates one `Clients` for a run.  It schedules the operations, and hands each to the `Client` that the plan
+names.  A *request* is what a client sends at once: one operation, or several writes for one commit.
 
-If the outcome of an operation is unknown, the client continues as a new process, because the old operation may still
-take effect (Jepsen's rule).  A read changes nothing, so a read without an answer counts as failed.
+A client has at most one request in flight, and queues the others that are due.  If the plan lets any client send a
+request, and its own is busy, a *spare client* of the same node sends it instead.  So a slow subject does not slow down
+the load.
 
-A client that follows the leader changes its node only between two turns, so it releases a lock where it took it.
+As in Jepsen, an operation ends as "ok", "fail" (it certainly had no effect) or "info" (unknown, as after a timeout).
+After "info", the old operation may still take effect, so the client continues under a new process name.  A read changes
+nothing, so a read without an answer counts as "fail".
 
-A node with a twin is Byzantine, so its answers prove nothing: each write to it has an unknown outcome.
+Some workloads have *turns*: a client acquires an object such as a lock, uses it and releases it.  A client that follows
+the leader changes its node only between turns, so it releases a lock where it acquired it.
+
+A node with a twin (`twin_writes`) is Byzantine, so its answers prove nothing.  Each write to it ends as "info".
 """
 
 from __future__ import annotations
@@ -44,59 +50,74 @@ from harness.subjects.adapter import SPARE
 from harness.support.errors import BadInput, OperationFailed
 
 READ_ONLY = ("read", "digest", "status", "certificate", "members")
-"""The actions that only read, unless the object says otherwise."""
+"""The actions that count as reads if an operation is on no object of the plan.  Otherwise the workload decides."""
 QUEUE_MAX = OPERATIONS_MAX
 SPARE_CLIENTS_MAX = 500
-"""Of each node.  On real nodes each has a thread and a connection, and a process may have only 1,024 files."""
-LOOK_AHEAD = 100
+"""The maximum number of spare clients for each node.  On real nodes each has a thread and a connection, and a process
+may be limited to 1,024 open files.
+"""
+SEND_EARLY_LOOKAHEAD = 100
+"""How many of the next planned requests `send_early` looks at."""
 ANSWERED_FALSE = "answered False in place of a refusal"
-TIME_OUT = Answer("info", error=client_errors.TIME_OUT)
+"""The error of a write for which the adapter returned False, where it should have raised a refusal."""
+TIMEOUT_ANSWER = Answer("info", error=client_errors.TIME_OUT)
 
 Number = Callable[[], int]
-"""Gives a number that no operation of the run has."""
+"""A function that returns a new operation id, unique in the run."""
 Record = Callable[[Invoke | Complete], None]
 Batch = Sequence[PlannedOperation]
-"""One operation, or several writes for one commit."""
+"""A request: one operation, or several writes for one commit."""
 
 
 class Pauses:
-    """The nodes whose clients are paused, and the faults that wait for a client to take an object."""
+    """The state that lets a fault pause a client while it holds a lock.  All clients of the load share it.
+
+    `waiting` has a future for each fault that waits for a client to acquire an object.  `nodes` counts, for each node,
+    the faults that now keep its clients from sending.
+    """
 
     def __init__(self) -> None:
         self.nodes: Counter[int] = Counter()
         self.waiting: list[Future[int]] = []
 
-    def taken(self, node: int) -> None:
-        """Pause the clients of `node` if a fault waits.  The holder thus sends nothing more before its pause."""
-        if holder := next((holder for holder in self.waiting if not holder.done), None):
-            self.waiting.remove(holder)
+    def on_acquired(self, node: int) -> None:
+        """Handle a successful acquire on `node`.  If a fault waits for one, pause the clients of that node.
+
+        The pause begins at once, so that the holder sends nothing more.
+        """
+        waiter = next((future for future in self.waiting if not future.done), None)
+        if waiter is not None:
+            self.waiting.remove(waiter)
             self.nodes[node] += 1
-            holder.set(node)
+            waiter.set(node)
 
 
 class Acknowledgements:
-    """Counts the writes that each node has acknowledged, for the triggers that wait for one."""
+    """Counts the writes that each node has acknowledged, for faults that start at a node's nth acknowledgement."""
 
     def __init__(self) -> None:
         self._counts: Counter[int] = Counter()
         self.waiting: dict[tuple[int, int], list[Callable[[], None]]] = {}
-        """By node and count."""
+        """The callbacks to call when a node reaches a count, by (node, count)."""
         self.next: Future[None] = Future()
-        """Comes with the next acknowledgement of any node."""
+        """A future that is done at the next acknowledgement of any node."""
 
     def count(self, node: int) -> None:
+        """Count one acknowledgement of `node`, and notify those who wait for it."""
         self._counts[node] += 1
-        this, self.next = self.next, Future()
-        this.set()
+        current, self.next = self.next, Future()
+        current.set()
         for call in self.waiting.pop((node, self._counts[node]), ()):
             call()
 
 
 class Client:
-    """One client.  It sends requests: an operation, or several writes for one commit.
+    """One client, which sends its requests one after the other.
 
-    The client gives the invocations and completions of all operations to `record`, and the next completion also to
-    `answered`.  `objects` says which actions only read.
+    It passes each invocation and completion to `record`, and gets the ids of retried operations from `number`.
+    `objects` has the plan's objects by name, from which it learns their workloads.  A caller that wants the next
+    completion puts a future into `answered`.  `answered_late` is called if a request succeeds after its timeout.  The
+    other optional arguments are state that the clients of a run share.
     """
 
     def __init__(
@@ -122,25 +143,25 @@ class Client:
         self._following = following
         self._pauses = pauses or Pauses()
         self._chain = chain or Chain()
-        self._node: int | None = None  # that of the latest request
+        self._node: int | None = None  # the node of the latest request
         self._workloads: dict[str, Workload] = {}
         self._twins = twins
         self.answered: Future[Complete] | None = None
-        self.begun = 0
+        self.begun = 0  # the number of requests sent so far
         self._objects = objects
         self._name = name
         self._number = number
         self._backend = backend
         self._record = record
         self._timeout_ns = timeout_ns
-        self._processes = 0
+        self._process_number = 0
         self._queue: deque[Batch] = deque()
         self._closed = False
-        self._paced = False  # whether the queue also has requests whose time has not come
-        self._wakes_at = -1
-        self._known: dict[str, Any] = {}
-        self._current: Batch = ()
-        self._workload = workload_of(None)  # that of the current request
+        self._has_future_requests = False  # true after `queue_all`
+        self._timer_at_ns = -1
+        self._known: dict[str, Any] = {}  # by object, what the answers so far have shown, such as a register's value
+        self._current: Batch = ()  # the request in flight
+        self._workload = workload_of(None)  # the workload of that request
 
     @property
     def busy(self) -> bool:
@@ -148,37 +169,45 @@ class Client:
         return bool(self._current)
 
     def offer(self, request: Batch) -> None:
-        """Begin `request`, whose planned start has come.  If the client is busy, queue the request."""
+        """Send `request`, which is due now.  If the client is busy or paused, queue it."""
         if self._closed:
             return
         assert len(self._queue) < QUEUE_MAX
         self._queue.append(request)
-        self.go_on()
+        self.send_next()
 
-    def stand_in_for(self, other: Client) -> None:
-        """Choose the values of requests, such as that of a `cas`, by what the other client knows."""
+    def share_knowledge_of(self, other: Client) -> None:
+        """Use what `other` knows of the objects to choose values, such as the expected value of a `cas`."""
         self._known = other._known
 
-    def follow(self, requests: Iterable[Batch]) -> None:
-        """Take all planned requests at once.  A busy client then needs no timer, so overload costs nothing."""
-        self._paced = True
+    def queue_all(self, requests: Iterable[Batch]) -> None:
+        """Queue all planned requests at once, and send each when it is due.
+
+        The client then has a timer only while it is idle, so an overloaded run does not pay for a timer for each
+        request.
+        """
+        self._has_future_requests = True
         self._queue.extend(sorted(requests, key=lambda request: request[0].at_ns))
-        self._wake_at(self._queue[0][0].at_ns)
+        self._set_timer(self._queue[0][0].at_ns)
 
-    def _wake_at(self, at_ns: int) -> None:
-        if at_ns != self._wakes_at:
-            self._wakes_at = at_ns
-            self._timetable.call_at(at_ns, self.go_on)
+    def _set_timer(self, at_ns: int) -> None:
+        if at_ns != self._timer_at_ns:
+            self._timer_at_ns = at_ns
+            self._timetable.call_at(at_ns, self.send_next)
 
-    def go_on(self) -> None:
-        """Begin the next queued request, unless the client is busy or paused."""
-        while self._queue and not self._current and not self._pauses.nodes.get(self._node_for(self._queue[0][0])):
-            if self._paced and (at_ns := self._queue[0][0].at_ns) > self._timetable.now():
-                self._wake_at(at_ns)
+    def send_next(self) -> None:
+        """Send the next queued request, unless the client is busy or paused, or the request is not yet due."""
+        while self._queue and not self._current:
+            first = self._queue[0][0]
+            if self._pauses.nodes.get(self._node_for(first)):
+                return
+            if self._has_future_requests and first.at_ns > self._timetable.now():
+                self._set_timer(first.at_ns)
                 return
             self._invoke(self._queue.popleft())
 
     def _node_for(self, operation: PlannedOperation) -> int:
+        """Return the node that gets `operation`: the planned node, or the current leader if the plan asks for that."""
         if not operation.leader or self._following is None:
             return operation.node
         if self._node is not None and self._workload_of(operation).continues_turn(operation.action):
@@ -193,7 +222,10 @@ class Client:
         return workload
 
     def close(self) -> int:
-        """Begin no more operations.  Return how many queued operations were dropped."""
+        """Send no more operations, and return how many due ones were dropped from the queue.
+
+        Those of a closed-loop load do not count, because they have no time at which they are due.
+        """
         self._closed = True
         now = self._timetable.now()
         abandoned = sum(len(batch) for batch in self._queue if not batch[0].closed and batch[0].at_ns <= now)
@@ -201,24 +233,26 @@ class Client:
         return abandoned
 
     def _invoke(self, planned: Batch) -> None:
-        request = [one for one in map(self._chosen, planned) if one is not None]
+        """Record the invocations of a request, send it, and start its timeout."""
+        request = [operation for operation in map(self._resolve, planned) if operation is not None]
         if not request:
             return
         self._node = self._node_for(request[0])
         if self._node != request[0].node:
             request = [replace(operation, node=self._node) for operation in request]
-        backend, process = self._backend, f"{self._name}.{self._processes}"
-        instance, complete = request[0].node, self._complete
+        backend, process = self._backend, f"{self._name}.{self._process_number}"
+        instance, on_answer = request[0].node, self._complete
         if self._twins and self._may_divert(request[0]) and (diverted := self._twins.divert(request[0].id)):
-            (node, instance), complete = diverted, self._distrust
+            (node, instance), on_answer = diverted, self._complete_as_unknown
             request = [replace(operation, node=node, again=None) for operation in request]
         self._current = request
         self.begun += 1
         now, first = backend.now(), request[0]
         workload = self._workload = self._workload_of(first)
         for operation in request:
+            # `symbol` tells checkers what the action and the value alone do not show.
             symbol = None if operation.seen is None else {"seen": operation.seen}
-            if workload.only_reads and self._reads(operation):
+            if workload.only_reads and self._is_read(operation):
                 symbol = {**(symbol or {}), "reads": True}
             self._record(
                 Invoke(
@@ -235,25 +269,35 @@ class Client:
                     request=operation.request,
                 )
             )
-        also = tuple(_op(operation, process) for operation in request[1:]) if len(request) > 1 else ()
+        other_writes = (
+            tuple(_to_backend_op(operation, process) for operation in request[1:]) if len(request) > 1 else ()
+        )
         timeout_ns = self._timeout_ns if first.object else time_limit_ns(first.action, self._timeout_ns)
-        backend.call_at(now + timeout_ns, partial(self._complete, request, TIME_OUT))
-        backend.invoke(instance, declared(_op(first, process, also), workload), partial(complete, request))
+        backend.call_at(now + timeout_ns, partial(self._complete, request, TIMEOUT_ANSWER))
+        backend.invoke(
+            instance, declared(_to_backend_op(first, process, other_writes), workload), partial(on_answer, request)
+        )
 
     def _may_divert(self, operation: PlannedOperation) -> bool:
-        return operation.object in self._objects and operation.action != "certificate" and not self._reads(operation)
+        """Return whether `operation` is a write that may be sent to a node with a twin."""
+        return operation.object in self._objects and operation.action != "certificate" and not self._is_read(operation)
 
-    def _reads(self, operation: PlannedOperation) -> bool:
+    def _is_read(self, operation: PlannedOperation) -> bool:
         if operation.object not in self._objects:
             return operation.action in READ_ONLY
         return self._workload_of(operation).is_read(operation.action, operation.value)
 
-    def _distrust(self, request: Batch, answer: Answer) -> None:
-        said = f"a node with a twin answered {answer.error or answer.outcome}"
-        self._complete(request, Answer("info", error=said))
+    def _complete_as_unknown(self, request: Batch, answer: Answer) -> None:
+        """Complete a write that a node with a twin has answered.  Whatever it says, the outcome is unknown."""
+        error = f"a node with a twin answered {answer.error or answer.outcome}"
+        self._complete(request, Answer("info", error=error))
 
-    def _chosen(self, operation: PlannedOperation) -> PlannedOperation | None:
-        """The operation as the client sends it, after the answers that it has had.  None if it sends nothing."""
+    def _resolve(self, operation: PlannedOperation) -> PlannedOperation | None:
+        """Return the operation to send, or None if there is nothing to send.
+
+        Some planned operations leave their value open, such as a remove of an element that the client has read.  `seen`
+        is then a random number, with which the workload chooses from what the client knows.
+        """
         if operation.chained:
             return self._chain.to_send(operation, self._workload_of(operation), self._node_for(operation))
         if operation.seen is None:
@@ -261,34 +305,39 @@ class Client:
         if not (chooses := self._workload_of(operation).chooses):
             raise BadInput(self._objects[operation.object].workload, "seen", "is only for a workload with `chooses`")
         chosen = chooses(self._known.get(operation.object), operation.action, operation.value, operation.seen)
-        return chosen and replace(operation, action=chosen[0], value=chosen[1])
+        if chosen is None:
+            return None
+        return replace(operation, action=chosen[0], value=chosen[1])
 
     def _complete(self, request: Batch, answer: Answer) -> None:
+        """Handle the answer to a request, or its timeout: record the completions, and send what comes next."""
         if self._current is not request:
             if answer.outcome == "ok":
                 self._answered_late()
             return  # a late answer to a request that timed out, or the timer of one that has ended
         self._current = ()
         first, outcome = request[0], answer.outcome
-        workload, reads = self._workload, self._reads(first)
-        if outcome == "ok" and answer.value is False and not reads and workload.refusable:
+        workload, is_read = self._workload, self._is_read(first)
+        if outcome == "ok" and answer.value is False and not is_read and workload.refusable:
             outcome, answer = "fail", Answer("fail", error=ANSWERED_FALSE)
         if outcome == "info":
-            self._processes += 1
-            outcome = "fail" if reads else outcome
+            self._process_number += 1
+            outcome = "fail" if is_read else outcome
+
         if outcome == "ok" and workload.knows:
             known = self._known.get(first.object)
             self._known[first.object] = workload.knows(known, first.action, first.value, answer.value)
             if "cas" in workload.refusable:
                 self._chain.note_success(first, self._known[first.object])
-        if workload.turn and (first.action == workload.turn[1] or answer.outcome == "info"):
-            self._known.pop(first.object, None)  # the client has given the object up, or is a new process
-        for place, operation in enumerate(request):
+        acquire, release = workload.turn or (None, None)
+        if workload.turn and (first.action == release or answer.outcome == "info"):
+            self._known.pop(first.object, None)  # the client has released the object, or is a new process
+        for index, operation in enumerate(request):
             complete = Complete(
                 op=operation.id,
                 t=self._backend.now(),
                 outcome=outcome,  # type: ignore[arg-type]
-                value=answer.value if reads or first.type not in WORKLOADS else _effect(answer.value, place),
+                value=answer.value if is_read or first.type not in WORKLOADS else _reported_effect(answer.value, index),
                 error=answer.error,
                 commit=answer.commit,
                 visible=answer.visible,
@@ -296,38 +345,47 @@ class Client:
                 took_ns=answer.took_ns or UNSET,
             )
             self._record(complete if operation.object else for_history(operation.action, complete))
-        if outcome == "ok" and workload.turn and first.action == workload.turn[0]:
-            self._pauses.taken(first.node)
-        if outcome == "ok" and not reads and self._acknowledgements is not None:
+
+        if outcome == "ok" and first.action == acquire:
+            self._pauses.on_acquired(first.node)
+        if outcome == "ok" and not is_read and self._acknowledgements is not None:
             self._acknowledgements.count(first.node)
-        again = request[0].again
-        if answer.outcome == "info" and again is not None and not self._closed:
-            self._invoke(self._retried(request, again))
-        self.go_on()
+        retry_node = request[0].again
+        if answer.outcome == "info" and retry_node is not None and not self._closed:
+            self._invoke(self._retry_request(request, retry_node))
+        self.send_next()
         if self.answered is not None:
             self.answered.set(complete)
 
-    def _retried(self, request: Batch, node: int) -> Batch:
-        """Return new operations that send the same writes to `node`, because their first outcome is unknown."""
-        now, numbers = self._backend.now(), [self._number() for _ in request]
-        common = None if request[0].request is None else numbers[0]
+    def _retry_request(self, request: Batch, node: int) -> Batch:
+        """Return new operations that send the same writes to `node`.  They are not retried a second time."""
+        now = self._backend.now()
+        new_ids = [self._number() for _ in request]
+        request_id = None if request[0].request is None else new_ids[0]
         return [
-            replace(one, id=number, at_ns=now, node=node, request=common, seen=None, again=None)
-            for one, number in zip(request, numbers, strict=True)
+            replace(operation, id=new_id, at_ns=now, node=node, request=request_id, seen=None, again=None)
+            for operation, new_id in zip(request, new_ids, strict=True)
         ]
 
 
-def _op(operation: PlannedOperation, process: str, also: tuple[Op, ...] = ()) -> Op:
+def _to_backend_op(operation: PlannedOperation, process: str, also: tuple[Op, ...] = ()) -> Op:
+    """Convert a planned operation for the backend.  `also` has the other writes of the same request."""
     return Op(operation.object, operation.type, operation.action, operation.value, operation.level, also, process)
 
 
-def _effect(resolved: Sequence[Any] | None, place: int) -> Any:
-    """Return the effect of the write at `place` in its request, as the node has told it; None if it told nothing."""
-    return resolved[place] or None if resolved and place < len(resolved) else None
+def _reported_effect(effects: Sequence[Any] | None, index: int) -> Any:
+    """Return the effect that the node has reported for the write at `index` of a request, or None."""
+    if not effects or index >= len(effects):
+        return None
+    return effects[index] or None
 
 
 class Clients:
-    """All clients of a run, by name."""
+    """All clients of a run.  Each is created when its name is first used.
+
+    The runner calls `schedule`, and at the end of the load `close` and `finish`.  Faults and tests in Python use the
+    other methods to time themselves by the load, or to send requests of their own.
+    """
 
     def __init__(
         self,
@@ -348,18 +406,20 @@ class Clients:
         self.twins = TwinWrites(plan.cluster.nodes, plan.seed)
         self._timeout_ns = plan.operation_timeout_ns
         self._clients: dict[str, Client] = {}
-        self._waited_for: dict[str, Client] = {}
-        self._spares: dict[int, list[Client]] = {}
+        self._direct_clients: dict[str, Client] = {}  # those of `invoke`, which are no part of the load
+        self._spares: dict[int, list[Client]] = {}  # by node
         self._not_due: dict[int, Batch] = {}
-        """The requests that wait for their timers, by their first ids and in the order of their times."""
+        """The requests that wait for their timers, in order of time.  The key is the id of the first operation."""
         self._sent_early: set[int] = set()
 
     def schedule(
         self, operations: Iterable[PlannedOperation], wanted: Callable[[Batch], bool] = bool, *, real_time: bool = False
     ) -> None:
-        """Let each operation begin at its time, if it is still `wanted` then.
+        """Send each operation at its planned time.  `wanted` is asked at that time, and can still drop the request.
 
-        In virtual time, an open load has one timer for each request, because their order is part of a replay.
+        In virtual time, each request of an open-loop load has its own timer, because a replay depends on the order of
+        the timers.  In real time, or in a closed-loop load, a client gets all its requests at once
+        (`Client.queue_all`), which is cheaper.
         """
 
         def offer(batch: Batch) -> None:
@@ -368,29 +428,33 @@ class Clients:
                 self._client_for(batch[0]).offer(batch)
 
         batches = requests_of(operations)
-        bound = [batch[0] for batch in batches if not batch[0].any_client]
-        paced = {first.client for first in bound if wanted is bool and (real_time or first.closed)}
-        followed: dict[str, list[Batch]] = {}
+        wants_all = wanted is bool  # the default
+        with_fixed_client = [batch[0] for batch in batches if not batch[0].any_client]
+        self_timed_clients = {first.client for first in with_fixed_client if wants_all and (real_time or first.closed)}
+        requests_by_client: dict[str, list[Batch]] = {}
         for batch in batches:
-            if batch[0].client in paced:
-                followed.setdefault(batch[0].client, []).append(batch)
+            if batch[0].client in self_timed_clients:
+                requests_by_client.setdefault(batch[0].client, []).append(batch)
             else:
                 self._not_due[batch[0].id] = batch
                 self.timetable.call_at(batch[0].at_ns, partial(offer, batch))
             if batch[0].leader and self._following:
                 self._following.start()
-        for name, requests in followed.items():
-            self.named(name).follow(requests)
+        for name, requests in requests_by_client.items():
+            self.named(name).queue_all(requests)
 
     def send_early(self, node: int) -> Future[Complete] | None:
-        """Begin the next planned request for `node` now, if its client is idle and has no earlier one."""
-        passed: set[str] = set()
-        for batch in islice(self._not_due.values(), LOOK_AHEAD):
+        """Send the next planned request for `node` now, ahead of its time.  Return a future of its completion, or None.
+
+        Only a request whose client is idle and has no earlier request can be sent, so each client keeps its order.
+        """
+        skipped_clients: set[str] = set()
+        for batch in islice(self._not_due.values(), SEND_EARLY_LOOKAHEAD):
             first = batch[0]
             is_for_node = first.object and (first.node == node or first.leader)
-            if is_for_node and first.client not in passed and not self.is_busy(first.client):
+            if is_for_node and first.client not in skipped_clients and not self.is_busy(first.client):
                 break
-            passed.add(first.client)
+            skipped_clients.add(first.client)
         else:
             return None
         del self._not_due[first.id]
@@ -401,7 +465,11 @@ class Clients:
         return answered if client.busy else None
 
     def _client_for(self, operation: PlannedOperation) -> Client:
-        """Of the spare clients, the first that is idle takes a request.  So the others can close their connections."""
+        """Return the client that sends `operation`: its own, or a spare client if its own is busy and the plan allows
+        that.
+
+        The first idle spare client is chosen, so that the later ones stay idle and can close their connections.
+        """
         client = self.named(operation.client)
         if not (operation.any_client and client.busy):
             return client
@@ -412,30 +480,34 @@ class Clients:
                 return client
             spare = self.named(f"{SPARE}{operation.node}c{len(spares)}")
             spares.append(spare)
-        spare.stand_in_for(client)
+        spare.share_knowledge_of(client)
         return spare
 
     @property
     def begun(self) -> int:
-        """The requests that the load has begun so far."""
+        """The number of requests that the load has sent so far."""
         return sum(client.begun for client in self._clients.values())
 
     def when(self, trigger: Trigger, call: Callable[[], None]) -> None:
-        """Call `call` as soon as a client of the load has the acknowledgement that the trigger names."""
+        """Call `call` when the trigger's node has acknowledged the trigger's number of writes of the load."""
         self._acknowledgements.waiting.setdefault((trigger.node, trigger.count), []).append(call)
 
     def next_acknowledgement(self) -> Future[None]:
+        """Return a future that is done when any node next acknowledges a write of the load."""
         return self._acknowledgements.next
 
     def pause_holder(self) -> Future[int]:
-        """Pause the clients of the node on which a client next begins a turn, and return this node."""
+        """Wait for the next client that acquires an object, and pause all clients of its node.  The future gives that
+        node.
+        """
         self._pauses.waiting.append(Future())
         return self._pauses.waiting[-1]
 
     def resume(self, node: int) -> None:
+        """End one pause that `pause_holder` has begun on `node`."""
         self._pauses.nodes[node] -= 1
         for client in self._clients.values():
-            client.go_on()
+            client.send_next()
 
     @property
     def busy(self) -> bool:
@@ -445,8 +517,9 @@ class Clients:
         return name in self._clients and self._clients[name].busy
 
     def named(self, name: str) -> Client:
+        """Return the load's client with this name, and create it if necessary."""
         if name not in self._clients:
-            self._clients[name] = self._new(
+            self._clients[name] = self._create_client(
                 name,
                 twins=self.twins,
                 following=self._following,
@@ -456,7 +529,7 @@ class Clients:
             )
         return self._clients[name]
 
-    def _new(self, name: str, **of_the_load: Any) -> Client:
+    def _create_client(self, name: str, **options: Any) -> Client:
         record, objects = self._recorder.record, self._recorder.objects
         return Client(
             name,
@@ -467,15 +540,17 @@ class Clients:
             objects=objects,
             chain=self._chain,
             answered_late=self._note_late_answer,
-            **of_the_load,
+            **options,
         )
 
     def _note_late_answer(self) -> None:
         self._recorder.answered_late_at = self._backend.now()
 
     async def invoke(self, operation: PlannedOperation) -> Any:
-        """Send an operation now, even after `close`, and return its result.  Raises OperationFailed."""
-        client = self._waited_for.setdefault(operation.client, self._new(operation.client))
+        """Send an operation now, even after `close`, and return its value.  Raises OperationFailed unless it ends as
+        "ok".
+        """
+        client = self._direct_clients.setdefault(operation.client, self._create_client(operation.client))
         answered = client.answered = Future[Complete]()
         client.offer([operation])
         complete = await answered
@@ -485,14 +560,14 @@ class Clients:
         return deepcopy(complete.value)  # the history has the original
 
     def close(self) -> int:
-        """Begin no more operations.  Return how many queued ones were dropped."""
+        """Send no more operations of the load.  Return how many due ones were dropped from the queues."""
         abandoned = sum(client.close() for client in self._clients.values())
         if self._following:
             self._following.stop()
         return abandoned
 
     async def finish(self, poll_ns: int) -> None:
-        """Wait for the operations in flight."""
+        """Wait until no request is in flight, but at most for one operation timeout."""
         latest = self._backend.now() + self._timeout_ns
         while self._backend.now() < latest and self.busy:
             await sleep(self._backend, poll_ns)

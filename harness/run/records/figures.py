@@ -1,7 +1,8 @@
-"""What a run has measured and over which transport, in the short form that a store keeps of every run.
+"""Reduces a run to the few facts that the store keeps for every run: its main figures, failed checks and transport.
 
-A sweep stores few runs whole, and only counts the others.  Trends and the answers to the promises need both kinds, so
-both are reduced to the same few figures.
+A *figure* is a number that a checker has measured, such as the time until the nodes converged.  A sweep stores few runs
+in full, and keeps only one line for each of the others (`Counted` in `store`).  The report and the nightly trends need
+both kinds of run.  So the sweep calls these functions to write that line, and the report calls them on stored runs.
 """
 
 from __future__ import annotations
@@ -25,14 +26,17 @@ FIGURES = {
 }
 """The figures that are kept, by checker."""
 UNKNOWN = "unknown"
+"""What `unmet_checks` has in place of an anomaly, for a checker that could not decide."""
 BUSY_SHARE = "machine_full_share"
-"""The figure with the share of a run in which load from outside the run left no idle CPU."""
+"""The name of the figure with the share of a run's time in which other processes left no CPU idle."""
 BUSY_SHARE_MIN = 0.25
-"""From this share of outside load on, a measured time says more about the machine than about the subject."""
+"""From this share on, a measured time says more about the machine than about the subject."""
 
 
 def main_figures(verdict: Verdict) -> dict[str, float]:
-    """Return the figures that are kept.  Only valid results give any, so each figure is evidence of a kept promise."""
+    """Return the verdict's figures that FIGURES lists.  Only valid results count, so each figure is evidence of a claim
+    that held.
+    """
     figures = {}
     for result in verdict.results:
         if result.validity != "valid":
@@ -44,12 +48,16 @@ def main_figures(verdict: Verdict) -> dict[str, float]:
 
 
 def load_figures(evidence: Evidence) -> dict[str, float]:
-    """Return BUSY_SHARE, unless it is 0.  The run's own load does not count, because it belongs to the subject."""
-    full_ns = lasted((time for time in evidence.starved if not time.own), Span(0, evidence.end))
-    return {BUSY_SHARE: round(full_ns / evidence.end, 3)} if full_ns else {}
+    """Return the figure BUSY_SHARE, or an empty dict if it is 0.
+
+    CPU load from the run itself does not count, because the subject has caused it.
+    """
+    busy_ns = lasted((period for period in evidence.starved if not period.own), Span(0, evidence.end))
+    return {BUSY_SHARE: round(busy_ns / evidence.end, 3)} if busy_ns else {}
 
 
 def had_busy_machine(figures: dict[str, float]) -> bool:
+    """Return whether other processes kept the machine so busy that the run's times are unreliable."""
     return figures.get(BUSY_SHARE, 0) >= BUSY_SHARE_MIN
 
 

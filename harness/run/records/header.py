@@ -1,8 +1,12 @@
-"""Makes the header of a run's history, and checks that a stored header agrees with the plan in it.
+"""Builds the header of a run's history, and checks a stored header against the plan in it.
 
-The header contains the whole plan and what checkers need of it.  If these disagree, one of them was changed later.
-This is no protection against forgery: a person can change both.  A person can also turn a simulated run into a run on
-real machines, which has longer time limits.
+The header is the first line of history.jsonl.  It has what the checkers need to know about the run, such as its nodes,
+objects, faults and deadline.  It also has the whole plan, from which most of that follows.  `execute` calls
+`header_for` before a run starts.
+
+Before a stored history is checked again, `contradiction` compares the two parts.  If they disagree, one was edited
+after the run.  This is no protection against forgery: a person can edit both, or relabel a simulated run as a run on
+real nodes, which has longer time limits.
 """
 
 from __future__ import annotations
@@ -37,15 +41,17 @@ OFFERS = {
     "visibility": "reads that name the writes they include",
     "work": "its own counts, such as bytes sent",
 }
-"""What a subject must report for each offer that a checker needs."""
+"""Some checkers need data that only some subjects *offer*. This describes each offer, for the message about a skipped
+check.
+"""
 
 
 def header_for(
     plan: Plan, backend: Backend, capabilities: tuple[str, ...], raw: dict[str, Any], subject: Subject = REFERENCE
 ) -> Header:
-    """Return the history's header, with everything that a checker needs and the whole plan (`raw`).
+    """Return the header for a run of `plan`.  `raw` is the plan as plain data, and `capabilities` are the backend's.
 
-    A check is left out if the backend or the subject lacks what it needs.  `left_out` in the header gives the reason.
+    A check is left out if the backend or the subject lacks what it needs.  The header's `left_out` gives the reason.
     """
     simulated = has_virtual_time(backend.name)
     left_out = {}
@@ -54,7 +60,7 @@ def header_for(
             left_out[checker.name] = reason
         elif checker.offers and not subject.reports(checker.offers):
             left_out[checker.name] = f"{subject.name} does not offer {checker.offers} ({OFFERS[checker.offers]})"
-    liars = byzantine_seats(plan)
+    byzantine = byzantine_seats(plan)
     names = dict(enumerate(names_of(plan.roles)))
     ignored = ignored_keys(subject.compose_project, simulated=simulated) if subject.compose_project else []
     return Header(
@@ -65,7 +71,9 @@ def header_for(
         subject=subject_entry(subject),
         programs=programs_on(backend.name, plan, subject),
         nodes=[
-            NodeEntry(number, agent, plan.cluster.regions[number], number in liars, names.get(number, msgspec.UNSET))
+            NodeEntry(
+                number, agent, plan.cluster.regions[number], number in byzantine, names.get(number, msgspec.UNSET)
+            )
             for number, agent in enumerate(backend.agents())
         ],
         faulty=plan.cluster.faulty,
@@ -77,7 +85,7 @@ def header_for(
         ignored_keys=ignored or msgspec.UNSET,
         missing_policies=missing_policies(subject, plan.cluster.nodes) or msgspec.UNSET,
         network=network_entry(plan),
-        faults=[fault_entry(one) for one in plan.faults],
+        faults=[fault_entry(planned) for planned in plan.faults],
         capabilities=list(capabilities),
         versions=versions(),
         plan=raw,
@@ -86,7 +94,9 @@ def header_for(
 
 
 def _format_for(plan: Plan) -> int:
-    """The lowest format that holds the run, so that older readers can read as many histories as possible."""
+    """Return the lowest history format that can hold the run, so that older releases can read as many histories as
+    possible.
+    """
     for planned in plan.faults:
         if isinstance(planned.fault, LinksFault) and isinstance(planned.fault.links, LinkBlocks):
             return BLOCKS_FORMAT
@@ -94,7 +104,7 @@ def _format_for(plan: Plan) -> int:
 
 
 def subject_entry(subject: Subject) -> SubjectEntry:
-    """Return how stored runs name a subject."""
+    """Return the entry by which stored runs identify a subject: its name, and where its subject file is."""
     if subject.file is None:
         return SubjectEntry(subject.name)
     workload = subject.maelstrom_workload or msgspec.UNSET
@@ -105,9 +115,9 @@ def network_entry(plan: Plan) -> NetworkEntry:
     """Return the largest latency (with jitter) and the largest loss of any link without faults.  Checkers use them."""
     network = plan.cluster.network
     slowest = max(
-        network.latency_ms + network.jitter_ms, *(one.latency_ms + one.jitter_ms for one in network.between), 0
+        network.latency_ms + network.jitter_ms, *(link.latency_ms + link.jitter_ms for link in network.between), 0
     )
-    return NetworkEntry(latency_ms=slowest, loss=max(network.loss, *(one.loss for one in network.between), 0))
+    return NetworkEntry(latency_ms=slowest, loss=max(network.loss, *(link.loss for link in network.between), 0))
 
 
 def contradiction(header: Header) -> str | None:
@@ -124,39 +134,45 @@ def contradiction(header: Header) -> str | None:
         return f"plan: {error}"
     if plan.adapter not in OBSERVATIONS:
         return f"plan: adapter: is one of {', '.join(OBSERVATIONS)}"
-    for field, said, meant in _claims(header, plan):
-        if said != meant:
+    for field, actual, expected in _compared_fields(header, plan):
+        if actual != expected:
             return f"{field}: is not what the plan in this header says"
     return None
 
 
-def _claims(header: Header, plan: Plan) -> list[tuple[str, Any, Any]]:
+def _compared_fields(header: Header, plan: Plan) -> list[tuple[str, Any, Any]]:
     """Return (field, value in the header, value by the plan) for each field that the plan decides."""
-    liars = byzantine_seats(plan)
+    byzantine = byzantine_seats(plan)
     simulated = has_virtual_time(header.backend)
-    foreign = not simulated or (header.subject is not None and header.subject.file != "")
-    may_lack = {name for name, one in CHECKERS.items() if one.why_not(simulated=simulated) or (foreign and one.offers)}
-    left_out = may_lack & header.left_out.keys()
+    may_lack_offers = not simulated or (header.subject is not None and header.subject.file != "")
+    # Accept a check as left out only if `header_for` could have had a reason for that.
+    may_be_left_out = {
+        name
+        for name, checker in CHECKERS.items()
+        if checker.why_not(simulated=simulated) or (may_lack_offers and checker.offers)
+    }
+    left_out = may_be_left_out & header.left_out.keys()
     checks = [check for check in plan.checks if check.name not in left_out]
-    claims: list[tuple[str, Any, Any]] = [
+    fields: list[tuple[str, Any, Any]] = [
         ("campaign", header.campaign, plan.campaign),
         ("seed", header.seed, plan.seed),
-        ("nodes", [(one.index, one.region) for one in header.nodes], list(enumerate(plan.cluster.regions))),
-        ("nodes", [one.index for one in header.nodes if one.byzantine], list(liars)),
+        ("nodes", [(node.index, node.region) for node in header.nodes], list(enumerate(plan.cluster.regions))),
+        ("nodes", [node.index for node in header.nodes if node.byzantine], list(byzantine)),
         ("nodes", [node.name for node in header.nodes if node.name], names_of(plan.roles)),
         ("faulty", header.faulty, plan.cluster.faulty),
         ("objects", header.objects, list(plan.objects)),
         ("core", header.core, list(plan.core)),
         ("checks", header.checks, checks),
         ("network", header.network, network_entry(plan)),
-        ("faults", header.faults, [fault_entry(one) for one in plan.faults]),
+        ("faults", header.faults, [fault_entry(planned) for planned in plan.faults]),
     ]
     network = header.quorum.network if header.quorum else ""
-    meant = observation_named(plan.adapter).header(plan, network=network, allowance=Allowance()).get("quorum")
-    if meant is not None and header.quorum is not None and not has_virtual_time(header.backend):
+    expected_quorum = observation_named(plan.adapter).header(plan, network=network, allowance=Allowance()).get("quorum")
+    if expected_quorum is not None and header.quorum is not None and not has_virtual_time(header.backend):
+        # Real backends add time that the plan does not know, so take these two limits from the header.
         times = {"detection_ns": header.quorum.detection_ns, "recovery_ns": header.quorum.recovery_ns}
-        meant = msgspec.structs.replace(meant, **times)
-    claims.append(("quorum", header.quorum, meant))
+        expected_quorum = msgspec.structs.replace(expected_quorum, **times)
+    fields.append(("quorum", header.quorum, expected_quorum))
     if has_virtual_time(header.backend):
-        claims.append(("deadline", header.deadline, deadline_on(plan, Allowance())))
-    return claims
+        fields.append(("deadline", header.deadline, deadline_on(plan, Allowance())))
+    return fields

@@ -1,7 +1,11 @@
-"""Reads verdicts that were stored up to release 0.4.0.  They have in sentences what later ones have as data.
+"""Upgrades verdicts that releases up to 0.4.0 have stored, when the store reads them.
 
-Only this module may parse the sentences of a verdict.  Its patterns are those of the old releases, so they never change
-with today's wording.
+Today's verdicts have structured data beside their sentences: `remarks` say what was not tested, and an anomaly's `data`
+has details such as the exception of a crash.  Old verdicts have only the sentences.  This module parses them to fill in
+that data, so that other code can treat all verdicts alike.
+
+No other module may parse the sentences of a verdict.  The patterns here match the wording of the old releases, so they
+must not change with today's wording.
 """
 
 from __future__ import annotations
@@ -21,13 +25,15 @@ _EXCEPTION = re.compile(r"\w+(Error|Exception)\b")
 _HARNESS_FAILED = "the harness failed, not the mesh: "
 
 
-class _Marks(msgspec.Struct):
+class _RemarksOnly(msgspec.Struct):
+    """Decodes only the key `remarks` of a verdict, to see whether it is there."""
+
     remarks: msgspec.Raw = msgspec.Raw()
 
 
 def is_old(stored: bytes) -> bool:
-    """Whether this well-formed verdict has no `remarks`.  Later releases always write that key."""
-    return not msgspec.json.decode(stored, type=_Marks).remarks
+    """Return whether the JSON of a well-formed verdict lacks `remarks`.  Releases after 0.4.0 always write that key."""
+    return not msgspec.json.decode(stored, type=_RemarksOnly).remarks
 
 
 def with_data(old: Verdict) -> Verdict:
@@ -36,11 +42,12 @@ def with_data(old: Verdict) -> Verdict:
 
 
 def _result_with_data(old: CheckResult) -> CheckResult:
-    with_its_data = _with_exception if old.checker == "crashes" else _with_claim
-    return replace(old, anomalies=[*map(with_its_data, old.anomalies)], remarks=[*_remarks(old.notes)])
+    upgrade = _with_exception if old.checker == "crashes" else _with_claim
+    return replace(old, anomalies=[*map(upgrade, old.anomalies)], remarks=[*_remarks(old.notes)])
 
 
 def _remarks(notes: Iterable[str]) -> Iterator[Remark]:
+    """Yield a remark for each note that says that the harness failed, or that something was not tested."""
     for note in notes:
         if note.startswith(_HARNESS_FAILED):
             yield Remark("harness-failed", note)
@@ -48,11 +55,14 @@ def _remarks(notes: Iterable[str]) -> Iterator[Remark]:
             yield not_tested(note, checker=left_out[1])
         elif _NOT_TESTED.search(note):
             reason, _, actions = note.partition(_BEFORE_ACTIONS)
-            yield Remark("not-tested", note, reason, tuple(actions.split(", "))) if actions else not_tested(note)
+            if actions:
+                yield Remark("not-tested", note, reason, tuple(actions.split(", ")))
+            else:
+                yield not_tested(note)
 
 
 def _with_exception(old: Anomaly) -> Anomaly:
-    """Before a crash had a cause, the name of its exception told it from other crashes."""
+    """Add the name of the exception to a crash without a `cause`.  That name is what tells such crashes apart."""
     exception = _EXCEPTION.search(old.message)
     if "cause" in old.data or exception is None:
         return old
@@ -60,7 +70,7 @@ def _with_exception(old: Anomaly) -> Anomaly:
 
 
 def _with_claim(old: Anomaly) -> Anomaly:
-    """The message of a cycle is its claim, a colon, and the sentences of its edges."""
+    """Add the violated claim to an anomaly with a cycle.  In the old message, it is the text before the first colon."""
     cycle = old.data.get("cycle")
     if not isinstance(cycle, dict):
         return old

@@ -1,7 +1,9 @@
-"""The folder that `knhk pack` writes, as `replay` reads it.
+"""Reads pack.json, the manifest of a folder that `knhk pack` has written.
 
-It is the directory of a run, with the subject's files in subject/, and with pack.json.  The paths in its plan and in
-its history's header begin at the folder.
+A *packed* run is a folder with which someone else can reproduce a failure.  It is a run's directory, with a copy of the
+subject's files in subject/, and with pack.json.  The paths in its plan and in its history's header are relative to the
+folder.  `harness.pack` writes it.  This module is separate because `knhk replay` and the shrinker must recognize such a
+folder.
 """
 
 from __future__ import annotations
@@ -22,11 +24,15 @@ Count = Annotated[int, msgspec.Meta(ge=0, le=1000)]
 
 
 class Packed(msgspec.Struct, frozen=True, kw_only=True):
-    """pack.json.  `harness` is the version that has packed it.
+    """The content of pack.json.
 
-    `trace_hash` is that of a replay from the folder; None if no such replay has shown the failure.  The packed build
-    has shown it in `failed_tries` of the first `tries` with which a replay checks another build.  `files` has
-    the SHA-256 of each file of a subject with images to build.  After a change to one of them, a replay builds anew.
+    - `harness`: the version of the harness that packed the run.
+    - `is_shrunk`: whether the plan is the smallest one that the shrinker found.
+    - `trace_hash`: the hash of a replay from the folder, or None if no such replay has shown the failure.
+    - `tries`, `failed_tries`: a replay tests another build of the subject with several runs.  The packed build has
+      failed in `failed_tries` of the first `tries` of these.
+    - `files`: for a subject with images to build, the SHA-256 of each of its files.  If one has changed, a replay
+      builds the images again.
     """
 
     format: int = PACK_FORMAT
@@ -39,7 +45,7 @@ class Packed(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_packed(run: Path) -> Packed | None:
-    """Return None for a run that is not packed.  Raises BadInput."""
+    """Return the manifest in the directory `run`, or None if the run is not packed.  Raises BadInput."""
     file = run / PACK
     if not file.is_file():
         return None

@@ -1,7 +1,9 @@
-"""Records the history during a run: in memory for the checkers, and to a stream for the store.
+"""Records the history during a run: in memory for the checkers, and in a stream for the store.
 
-The read of a set is stored as its change since the node's previous read, see `checkers.history`.  Otherwise two
-thousand reads of fifty thousand elements would not fit in memory.
+`execute` creates one `Recorder` for a run.  The clients, the nemesis and the runner append their events to it.
+
+The read of a set is stored as the change since the same node's previous read (see `checkers.history`).  Otherwise, two
+thousand reads of fifty thousand elements each would not fit in memory.
 """
 
 from __future__ import annotations
@@ -41,7 +43,10 @@ class HistoryFull(Exception):
 
 
 def fault_entry(planned: PlannedFault) -> FaultEntry:
-    """Return what checkers need to know of a planned fault.  A fault at the leader has no nodes until it begins."""
+    """Describe a planned fault for the history's header, with what checkers need to know of it.
+
+    A fault that targets the leader has no nodes here, because they are known only when it starts.
+    """
     fault = planned.fault
     fields = {} if planned.leader else fault.entry()
     if isinstance(fault, Pause) and fault.one_thread:
@@ -55,10 +60,13 @@ def fault_entry(planned: PlannedFault) -> FaultEntry:
 
 
 class Recorder:
-    """Records a run: appends its events to `history` and, if there is one, to `stream`.
+    """Appends the events of a run to `history`, and writes them to `stream` if there is one.
 
-    If the stream fails, `unwritten` is the reason, and the run continues without the stream.  `healed` is called when
-    the faults are lifted.
+    If a write fails, the run continues without the stream, and `unwritten` has the reason.  `healed` is called when the
+    phase "heal" begins, that is, when all faults have ended.  Each method that appends raises HistoryFull after
+    EVENTS_MAX events.
+
+    For the runner, it also keeps `objects`, the plan's objects by name, and `excused`, the nodes that need not recover.
     """
 
     def __init__(self, header: Header, stream: TextIO | None = None, healed: Callable[[], None] | None = None) -> None:
@@ -69,8 +77,8 @@ class Recorder:
         self._writer = HistoryWriter(stream) if stream is not None else None
         self._write(lambda writer: writer.header(header))
         self.flush()  # `replay` needs the header, even if the run is killed
-        self._sets = SetReadEncoder()
-        self._reads: dict[int, Invoke] = {}
+        self._set_encoder = SetReadEncoder()
+        self._pending_set_reads: dict[int, Invoke] = {}
         self.objects = {entry.name: entry for entry in header.objects}
         self.excused = Excuses()
         self.last_phase: Phase | None = None
@@ -78,19 +86,18 @@ class Recorder:
         """When a request of a client last succeeded after its timeout.  The history has no event for that."""
 
     def record(self, event: Event) -> None:
-        """Append `event`.  A set that was read is given as a whole list.
+        """Append an event, usually the invocation or the completion of an operation.
 
-        It is stored as the change since the node's previous read, but after a final read in full.  Raises HistoryFull,
-        as all methods that append do.
+        Pass the result of a set's read as a whole list.  It is stored as a change, unless it is a final read.
         """
         if isinstance(event, Invoke):
             if event.action == "read" and workload_of(self.objects.get(event.object)).read.as_changes:
-                self._reads[event.op] = event
+                self._pending_set_reads[event.op] = event
         elif isinstance(event, Complete):
-            read = self._reads.pop(event.op, None)
+            read = self._pending_set_reads.pop(event.op, None)
             if read is not None and event.outcome == "ok" and isinstance(event.value, list):
                 # Final reads are stored in full, so that a person can check them.
-                change = self._sets.encode(
+                change = self._set_encoder.encode(
                     node=read.node, object=read.object, op=event.op, value=event.value, whole=read.final
                 )
                 event = Complete(
@@ -107,7 +114,9 @@ class Recorder:
     def fault(
         self, fault: str, stage: Any, t: int, evidence: Proof, note: str = "", *, begun: int | None = None
     ) -> None:
-        """Append an event of a fault.  If it is about the fault's end, `begun` is when the lifting began."""
+        """Append that the fault with the id `fault` has reached `stage`.  For its end, `begun` is when the lifting
+        began.
+        """
         self.append(FaultEvent(fault=fault, stage=stage, t=t, evidence=evidence, note=note, begun=begun))
 
     def phase(self, phase: Any, t: int, note: str = "") -> None:
@@ -119,7 +128,9 @@ class Recorder:
         self.append(NodeEvent(node=node, name=name, monotonic=monotonic, wall=wall, t=t, data=data))
 
     def broken(self, why: str, t: int, *, cannot_follow: bool = False) -> None:
-        """Append that the harness has failed, or cannot follow the subject.  No checker judges such a history."""
+        """Append that the run has broken off: the harness has failed, or cannot simulate what the subject does.  No
+        checker judges such a history.
+        """
         data: dict[str, Any] = {"error": why}
         if cannot_follow:
             data["cannot_follow"] = True
@@ -130,7 +141,9 @@ class Recorder:
         self._write(lambda writer: writer.flush())
 
     def append(self, event: Event) -> None:
-        """Append an event that is as a history has it.  Only half a surrogate pair in its texts is still escaped."""
+        """Append an event that is already in its stored form.  Only lone surrogates in its texts are escaped, as UTF-8
+        cannot hold them.
+        """
         if len(self._events) >= EVENTS_MAX:
             raise HistoryFull(f"a history holds at most {EVENTS_MAX} events")
         event = storable(event)
@@ -144,11 +157,12 @@ class Recorder:
         if self._writer is not None:
             self._write(lambda writer: writer.append(event))
 
-    def _write(self, what: Callable[[HistoryWriter], None]) -> None:
+    def _write(self, action: Callable[[HistoryWriter], None]) -> None:
+        """Call `action` with the writer, if the stream is still in use."""
         if self._writer is None:
             return
         try:
-            what(self._writer)
+            action(self._writer)
         except OSError as error:
             self._writer = None  # write nothing more, so that the file has no gap
             self.unwritten = error.strerror or str(error)

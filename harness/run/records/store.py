@@ -1,9 +1,23 @@
-"""Stores runs in store/<campaign>/<time>-<seed>/, with plan.json, history.jsonl and verdict.json.
+"""Writes and reads the *store*, the folder that keeps the results of runs.
 
-A run on real nodes also has drift.json, histogram logs in ticks/, and the nodes' files in nodes/.  The history is
-written during the run, and can be read after a crash.  The plan and the verdict are written whole or not at all.  The
-link `latest` beside the runs points at the newest.  An invalid simulated run also has trace-hash.txt, and may have
-messages.json.
+    store/
+        counted.jsonl             one line for each run that is counted, but has no directory
+        presented.json            the failure that the last sweep has printed
+        searches/                 the record of the last search
+        CAMPAIGN/
+            latest                a link to the newest run
+            TIME-SEED/            one run
+                plan.json, history.jsonl, verdict.json
+                latency.hlog      the latencies of the clients' requests
+                log.txt           what the nodes' programs have logged, if anything
+                retried.json      if another attempt followed this one
+                drift.json        real nodes: how late the plan was carried out
+                nodes/, ticks/    real nodes: their files, and their histogram logs
+                trace-hash.txt    an invalid simulated run: the hash that a replay should have
+                messages.json     an invalid simulated run: the messages between its nodes, if they were recorded
+
+`RunDirectory` writes one run.  The history is written during the run, so it can be read after a crash.  Its other files
+are written atomically.  The functions below serve the commands, searches and reports that use a store.
 """
 
 from __future__ import annotations
@@ -46,11 +60,13 @@ TRACE_HASH = "trace-hash.txt"
 PRESENTED = "presented.json"
 SEARCHES = "searches"
 """The folder with the record of the last search: see `harness.search.distributed.search_record`."""
-_RUN = re.compile(r"\d{8}T\d{6}\.\d{6}Z-(\d+)")
-_UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
+_RUN_NAME = re.compile(r"\d{8}T\d{6}\.\d{6}Z-(\d+)")
+"""The name of a run's directory.  The group is the seed."""
+_UNSAFE_CHARACTERS = re.compile(r"[^A-Za-z0-9._-]+")
 
 
 RetryReason = Literal["outside-load", "anomaly-not-shown", "neighbours"]
+"""Why a run on real nodes was retried.  RETRY_MESSAGES has the text for each reason."""
 RETRY_MESSAGES: dict[RetryReason, str] = {
     "outside-load": "load from outside the run made the nodes late",
     "anomaly-not-shown": "the expected anomaly did not show",
@@ -59,17 +75,17 @@ RETRY_MESSAGES: dict[RetryReason, str] = {
 
 
 class Retried(msgspec.Struct, frozen=True):
-    """retried.json: this run was try `number` of its plan, from 1, and another try followed for `reason`."""
+    """The content of retried.json: this run was attempt `number`, counted from 1, and was retried for `reason`."""
 
     number: int
     reason: RetryReason
 
 
 class RunDirectory:
-    """The directory of one run.  The constructor makes it.  Raises BadInput if that fails.
+    """Writes the files of one run.  The constructor creates the directory, and raises BadInput if it cannot.
 
-    A file that cannot be written later does not change the verdict.  `unstored` names the first such file and the
-    reason.
+    The other methods raise nothing, because a full disk must not cost the verdict.  Instead, `unstored` names the first
+    file that could not be written, and the reason.
     """
 
     def __init__(self, path: Path) -> None:
@@ -83,64 +99,68 @@ class RunDirectory:
     @classmethod
     def in_store(cls, store: Path, campaign: str, seed: int) -> Self:
         """Make a new directory for a run with this seed, and let the link `latest` point to it."""
-        new = cls(store / safe_name(campaign) / f"{stamp()}-{seed}")
+        directory = cls(store / safe_name(campaign) / f"{stamp()}-{seed}")
         try:
-            point_latest(new.path)
+            point_latest(directory.path)
         except OSError as error:
-            new._lacks(LATEST, error.strerror)
-        return new
+            directory._note_unstored(LATEST, error.strerror)
+        return directory
 
     def write_plan(self, plan: Plan) -> None:
-        self._write_whole(PLAN, encode_plan(plan))
+        self._write_atomically(PLAN, encode_plan(plan))
 
     def open_history(self) -> TextIO | None:
         """Return a stream to history.jsonl; None if the file cannot be written."""
         try:
             return (self.path / HISTORY).open("w", encoding="utf-8", buffering=1 << 16)
         except OSError as error:
-            self._lacks(HISTORY, error.strerror)
+            self._note_unstored(HISTORY, error.strerror)
             return None
 
     def finish(self, verdict: Verdict, drift: Drift | None, unwritten: str | None) -> None:
-        """Write verdict.json and drift.json.  The drift is how late the plan was carried out.
+        """Write verdict.json, and drift.json if there is a `drift`.
 
-        `unwritten` is the reason if the history is incomplete.
+        If the history could not be written completely, `unwritten` is the reason.
         """
         if unwritten is not None:
-            self._lacks(HISTORY, unwritten)
-        self._write_whole(VERDICT, msgspec.json.format(msgspec.json.encode(verdict), indent=1) + b"\n")
+            self._note_unstored(HISTORY, unwritten)
+        self._write_atomically(VERDICT, msgspec.json.format(msgspec.json.encode(verdict), indent=1) + b"\n")
         if drift is not None:
-            self._write_whole(DRIFT, msgspec.json.format(msgspec.json.encode(drift), indent=1) + b"\n")
+            self._write_atomically(DRIFT, msgspec.json.format(msgspec.json.encode(drift), indent=1) + b"\n")
 
     def write_messages(self, messages: Messages) -> None:
-        self._write_whole(MESSAGES, msgspec.json.encode(messages) + b"\n")
+        self._write_atomically(MESSAGES, msgspec.json.encode(messages) + b"\n")
 
     def write_trace_hash(self, verdict: Verdict, trace_hash: str | None) -> None:
-        """Only a failure needs it: a replay that passes with another trace has not shown a repair."""
+        """Write the trace hash, if the run is invalid.
+
+        A later replay compares its own hash with it.  If the replay passes with another trace, that does not prove a
+        fix.
+        """
         if trace_hash and verdict.validity == "invalid":
-            self._write_whole(TRACE_HASH, f"{trace_hash}\n".encode())
+            self._write_atomically(TRACE_HASH, f"{trace_hash}\n".encode())
 
     def mark_retried(self, retried: Retried) -> None:
-        self._write_whole(RETRIED, msgspec.json.encode(retried) + b"\n")
+        self._write_atomically(RETRIED, msgspec.json.encode(retried) + b"\n")
 
     def write_histogram_logs(self, logs: dict[str, str]) -> None:
         """Write each log to ticks/ under its name."""
         for name, text in logs.items():
-            self._write_whole(f"{TICKS}/{name}", text.encode())
+            self._write_atomically(f"{TICKS}/{name}", text.encode())
 
     def write_latency_log(self, text: str) -> None:
-        self._write_whole(LATENCY, text.encode())
+        self._write_atomically(LATENCY, text.encode())
 
     def write_log(self, lines: list[str]) -> None:
         """Write what the nodes' programs have logged, if anything."""
         if lines:
-            self._write_whole(LOG, "\n".join([*lines, ""]).encode(errors="replace"))
+            self._write_atomically(LOG, "\n".join([*lines, ""]).encode(errors="replace"))
 
     def nodes(self) -> Path:
         """Return the directory for the logs and databases of real nodes."""
         return self.path / NODES
 
-    def _write_whole(self, name: str, data: bytes) -> None:
+    def _write_atomically(self, name: str, data: bytes) -> None:
         partial = self.path / f"{name}.partial"
         try:
             partial.parent.mkdir(exist_ok=True)
@@ -149,14 +169,14 @@ class RunDirectory:
         except OSError as error:
             with suppress(OSError):
                 partial.unlink(missing_ok=True)
-            self._lacks(name, error.strerror)
+            self._note_unstored(name, error.strerror)
 
-    def _lacks(self, name: str, why: str | None) -> None:
+    def _note_unstored(self, name: str, why: str | None) -> None:
         self.unstored = self.unstored or f"{self.path / name}: cannot be written: {why}"
 
 
 def stamp() -> str:
-    """Return the time as the name of a run's directory has it.  Such texts sort by time."""
+    """Return the current time in the form that starts the name of a run's directory.  These texts sort by time."""
     now = datetime.fromtimestamp(time.time(), UTC)  # freezegun would stop `datetime.now` for us, too
     return now.strftime("%Y%m%dT%H%M%S.%fZ")
 
@@ -166,27 +186,29 @@ def point_latest(run: Path) -> None:
     link = run.parent / LATEST
     if link.exists() and not link.is_symlink():
         return  # not our link: a CI artifact has a copy of the run here
-    fresh = run.parent / f".{LATEST}.{os.getpid()}"
-    fresh.unlink(missing_ok=True)
-    fresh.symlink_to(run.name)
-    fresh.replace(link)
+    temporary = run.parent / f".{LATEST}.{os.getpid()}"
+    temporary.unlink(missing_ok=True)
+    temporary.symlink_to(run.name)
+    temporary.replace(link)
 
 
 def mark_retried(run: Path, retried: Retried) -> None:
-    """Note in a stored run that another try followed.  Without the note, the report shows the try as a run."""
+    """Note in a stored run that it was retried.  If that fails, the report just shows the attempt as a
+    run of its own.
+    """
     with suppress(OSError):
         (run / RETRIED).write_bytes(msgspec.json.encode(retried) + b"\n")
 
 
 def is_store(folder: Path) -> bool:
-    """Whether a search or a run has written into `folder`."""
+    """Return whether a search or a run has written into `folder`."""
     has_record = any(folder.glob(f"{SEARCHES}/[0-9]*-of-[0-9]*.json"))
     return has_record or os.access(folder / COUNTED, os.F_OK) or any(folder.glob(f"*/[0-9]*T*Z-*/{PLAN}"))
 
 
 def safe_name(campaign: str) -> str:
-    """Return a name that a file can have."""
-    return _UNSAFE.sub("_", campaign).strip(".") or "campaign"
+    """Return the campaign's name as a file name, with "_" in place of unsafe characters."""
+    return _UNSAFE_CHARACTERS.sub("_", campaign).strip(".") or "campaign"
 
 
 def remove_run(path: Path) -> None:
@@ -196,20 +218,25 @@ def remove_run(path: Path) -> None:
     with suppress(OSError):
         if link.is_symlink() and not link.exists():
             link.unlink()
-            left = [one.name for one in path.parent.iterdir() if _RUN.fullmatch(one.name)]
-            if left:
-                link.symlink_to(max(left))
+            remaining = [entry.name for entry in path.parent.iterdir() if _RUN_NAME.fullmatch(entry.name)]
+            if remaining:
+                link.symlink_to(max(remaining))
             else:
                 path.parent.rmdir()
 
 
 class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A run that is not stored: it has passed, or a stored run with this `fingerprint` shows the same failure.
+    """One line of counted.jsonl: the summary of a run that has no directory.
 
-    `figures` and `unmet` are those of `harness.run.records.figures`, and `latencies` those of
-    `harness.run.records.latencies`.  `subject` is None in lines of 5ee419d.
-    `untested` names the checkers and actions that the run did not test.  It is None in lines of 3c86468 and before.
-    `transport` is empty if the nodes used none of ours.  It is None in lines of 249b50c and before.
+    A sweep does not keep a run that has passed, or whose failure duplicates a stored run.  In the second case,
+    `fingerprint` identifies that failure.
+
+    `figures` and `unmet` come from `harness.run.records.figures`, and `latencies` from `harness.run.records.latencies`.
+    `untested` names the checkers and actions that the run did not test.  `sometimes` says for each situation that
+    should sometimes occur whether it did.  `transport` is empty if the nodes used none of the harness's transports.
+
+    Lines of old releases lack some fields, which are then None: `subject` in 0.1.0, `untested` up to 0.2.0, and
+    `transport` up to 0.3.0.
     """
 
     campaign: str
@@ -244,9 +271,9 @@ def count_run(store: Path, run: Counted) -> str | None:
 
 
 class Presented(msgspec.Struct, frozen=True):
-    """presented.json: the failure with which a sweep ended, as a path in the store, and the `stamp` of that moment.
+    """The content of presented.json: the failure that the last sweep has printed.
 
-    `run` is empty if the sweep has passed.
+    `run` is its path within the store, or empty if the sweep passed.  `at` is the `stamp` of the sweep's end.
     """
 
     run: str
@@ -254,14 +281,16 @@ class Presented(msgspec.Struct, frozen=True):
 
 
 def note_presented(store: Path, run: Path | None) -> None:
-    """Note the failure that a sweep has printed, so that `show` explains the same one.  None means that it passed."""
+    """Note the failure that a sweep has printed, so that `knhk show` explains the same one.  None means
+    that it passed.
+    """
     presented = Presented(f"{run.parent.name}/{run.name}" if run else "", stamp())
     with suppress(OSError):  # without the note, `show` takes the newest failure
         (store / PRESENTED).write_bytes(msgspec.json.encode(presented) + b"\n")
 
 
 def passed_since(store: Path, failure: Path) -> bool:
-    """Whether the last sweep has passed, and came after `failure`."""
+    """Return whether the last sweep has passed, and ended after the stored run `failure`."""
     with suppress(OSError, msgspec.DecodeError):
         presented = msgspec.json.decode((store / PRESENTED).read_bytes(), type=Presented)
         return not presented.run and failure.name < presented.at
@@ -279,7 +308,7 @@ def presented_failure(store: Path, *, newest: Path) -> Path | None:
 
 
 class _CountedSeed(msgspec.Struct, gc=False):
-    """The fields of `Counted` that a sweep needs at its start.  The others would take most of the time."""
+    """The fields of `Counted` that `SeedsRun` needs.  Decoding the other fields would take most of its time."""
 
     campaign: str
     seed: int
@@ -287,9 +316,10 @@ class _CountedSeed(msgspec.Struct, gc=False):
 
 
 class SeedsRun:
-    """The seeds that have a verdict in `store`.  The next sweep leaves them out.  Raises BadInput.
+    """The seeds that already have a verdict in `store`, so that the next sweep can skip them.  Raises BadInput.
 
-    With `open_failures`, a seed that was counted as a duplicate is among them only if its fingerprint is one of these.
+    `open_failures` has the fingerprints of the failures that are not yet fixed.  If it is given, a seed that was
+    counted as a duplicate of any other failure is not included, and so runs again.
     """
 
     def __init__(self, store: Path, open_failures: Collection[str] | None = None) -> None:
@@ -300,14 +330,15 @@ class SeedsRun:
                 self._counted[run.campaign].add(run.seed)
 
     def of(self, campaign: str) -> set[int]:
-        stored = (self._store / safe_name(campaign)).glob(f"*-*/{VERDICT}")
-        return self._counted[campaign] | {
-            int(found[1]) for path in stored if (found := _RUN.fullmatch(path.parent.name))
-        }
+        """Return the counted and the stored seeds of `campaign`."""
+        verdicts = (self._store / safe_name(campaign)).glob(f"*-*/{VERDICT}")
+        matches = (_RUN_NAME.fullmatch(path.parent.name) for path in verdicts)
+        stored_seeds = {int(match[1]) for match in matches if match}
+        return self._counted[campaign] | stored_seeds
 
 
 def seeds_run(store: Path, campaign: str, open_failures: Collection[str] | None = None) -> set[int]:
-    """Return the `SeedsRun` of one campaign."""
+    """Return the seeds of one campaign that already have a verdict.  See `SeedsRun`."""
     return SeedsRun(store, open_failures).of(campaign)
 
 
@@ -330,14 +361,18 @@ def read_messages(run: Path) -> Messages | None:
 
 
 def messages_if_readable(run: Path | None) -> Messages | None:
-    """For a schedule, which is of use without its messages.  `show` and the run's page report a damaged record."""
+    """Return the run's messages, or None if they are missing or damaged.
+
+    This is for callers that print a schedule, which is useful without messages.  `knhk show` and the run's page report
+    a damaged file.
+    """
     with suppress(BadInput):
         return read_messages(run) if run is not None else None
     return None
 
 
 def read_trace_hash(run: Path) -> str | None:
-    """Return None for a run that is not invalid, one on real nodes, and one from before 0.7.0."""
+    """Return the stored trace hash, or None.  Only invalid simulated runs have one, and only since 0.7.0."""
     with suppress(OSError):
         return (run / TRACE_HASH).read_text(encoding="ascii", errors="replace").strip() or None
     return None
@@ -349,7 +384,7 @@ def read_verdict(run: Path) -> Verdict:
 
 
 def read_verdict_file(path: Path) -> Verdict:
-    """Read the file of a verdict, of any release.  Raises BadInput."""
+    """Read a verdict.json of any release.  Raises BadInput."""
     stored = read_bytes(path)
     verdict = decode(stored, Verdict, msgspec.json.decode, source=str(path), kind="a verdict")
     return old_verdicts.with_data(verdict) if old_verdicts.is_old(stored) else verdict

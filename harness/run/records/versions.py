@@ -1,4 +1,7 @@
-"""The versions of Python and of important packages, and the machine, for the history's header."""
+"""Describes the machine and the versions of Python and of important packages, for the history's header.
+
+When a replay has another trace than the stored run, `changes_since` names the differences that could explain it.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +14,12 @@ from functools import cache
 from pathlib import Path
 
 PACKAGES = ("knhk-harness", "msgspec", "pynacl")
-MOVE_A_TRACE = ("knhk-harness", "python", "kernel", "processor")
-"""The adapter's client is a part of the simulation, so even another release of Python can move an event."""
-MODEL = re.compile(r"^(?:model name|CPU part)\s*: (.+)", re.MULTILINE)
-"""As /proc/cpuinfo names it on x86-64 and on arm64."""
+TRACE_DEPENDS_ON = ("knhk-harness", "python", "kernel", "processor")
+"""The keys of `versions` that can change a trace.  The adapter's client runs inside the simulation, so even another
+release of Python can move an event.
+"""
+CPU_MODEL = re.compile(r"^(?:model name|CPU part)\s*: (.+)", re.MULTILINE)
+"""Finds the CPU's model in /proc/cpuinfo, on x86-64 and on arm64."""
 
 
 @cache
@@ -27,26 +32,26 @@ def versions() -> dict[str, str]:
 
     kernel = f"{platform.system()} {platform.release()}"
     machine = f"{kernel}, {platform.machine()}, {os.cpu_count()} cores"
-    found = {"machine": machine, "kernel": kernel, "processor": _processor(), "python": platform.python_version()}
+    entries = {"machine": machine, "kernel": kernel, "processor": _cpu_name(), "python": platform.python_version()}
     for package in PACKAGES:
         try:
-            found[package] = metadata.version(package)
+            entries[package] = metadata.version(package)
         except metadata.PackageNotFoundError:
-            found[package] = "uninstalled"
-    return found
+            entries[package] = "uninstalled"
+    return entries
 
 
 def changes_since(stored: Mapping[str, str]) -> list[str]:
-    """Name what differs from the versions of a stored run, and could give it another trace."""
+    """Return a phrase for each difference from a stored run's versions that could give a replay another trace."""
     if "machine" in stored:  # before 0.7.0, only this line had the kernel
         stored = {"kernel": stored["machine"].partition(",")[0], **stored}
     here = versions()
-    changed = [part for part in MOVE_A_TRACE if part in stored and stored[part] != here[part]]
+    changed = [part for part in TRACE_DEPENDS_ON if part in stored and stored[part] != here[part]]
     return [f"{part} is {here[part]} here and was {stored[part]}" for part in changed]
 
 
-def _processor() -> str:
+def _cpu_name() -> str:
     with suppress(OSError):
-        if model := MODEL.search(Path("/proc/cpuinfo").read_text(errors="replace")):
+        if model := CPU_MODEL.search(Path("/proc/cpuinfo").read_text(errors="replace")):
             return f"{platform.machine()} ({model[1].strip()})"
     return platform.machine()
