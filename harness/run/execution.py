@@ -29,7 +29,7 @@ from checkers.compose import check
 from checkers.evidence.evidence import Evidence
 from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.lies import HOOK_FAILED, LIED
-from checkers.history import History, HistoryWriter, NodeEvent
+from checkers.history import Header, History, HistoryWriter, NodeEvent
 from checkers.names import names_in
 from checkers.service.restarts import start_advice
 from checkers.surrogates import storable
@@ -210,9 +210,16 @@ def execute(
     Raises BadInput if the nodes cannot be started, or if the run has too many events.  But if simulated nodes start
     with other seeds, the failed start is the subject's bug, and the run is invalid.
     """
-    run_once = partial(
-        _execute, plan, backend, subject, directory, progress, record_messages, repeat, sampled, spin_s, begun, healed
+    options = _RunOptions(
+        progress=progress,
+        record_messages=record_messages,
+        repeat=repeat,
+        sampled=sampled,
+        spin_s=spin_s,
+        begun=begun,
+        healed=healed,
     )
+    run_once = partial(_execute, plan, backend, subject, directory, options)
     with working_on(f"{plan.campaign} on {backend}"), charged_run() as charge:
         try:
             result = run_once()
@@ -222,18 +229,21 @@ def execute(
     return result
 
 
+@dataclass(frozen=True, kw_only=True)
+class _RunOptions:
+    """The optional arguments of `execute`, which describes them."""
+
+    progress: Callable[[float], None] | None
+    record_messages: bool
+    repeat: bool
+    sampled: bool
+    spin_s: float | None
+    begun: Callable[[History], None] | None
+    healed: Callable[[], None] | None
+
+
 def _execute(
-    plan: Plan,
-    backend: str,
-    subject: Subject,
-    directory: RunDirectory | None,
-    progress: Callable[[float], None] | None,
-    record_messages: bool,
-    repeat: bool,
-    sampled: bool,
-    spin_s: float | None,
-    begun: Callable[[History], None] | None,
-    healed: Callable[[], None] | None,
+    plan: Plan, backend: str, subject: Subject, directory: RunDirectory | None, options: _RunOptions
 ) -> Result:
     """Make one attempt at what `execute` does.  Raises SparesDiffer if the run must be made again."""
     started = time.perf_counter()
@@ -242,29 +252,31 @@ def _execute(
     skips = skipped_faults(plan, backend, subject)
     runnable = without_skipped(plan, skips)
     obstacles_to = partial(fault_obstacles, plan, backend, subject)
+
+    # `backend` is only a name.  `cluster` is the backend object, which has this run's nodes.
     with doing("preparing the nodes"):
         cluster = backend_kind.make(runnable, subject, directory.nodes() if directory is not None else None)
     if isinstance(cluster, ForkedBackend):
-        cluster.spin_s = spin_s
+        cluster.spin_s = options.spin_s
     messages = None
-    if record_messages and directory is not None and isinstance(cluster, SimulatorBackend | ForkedBackend):
+    if options.record_messages and directory is not None and isinstance(cluster, SimulatorBackend | ForkedBackend):
         messages = cluster.record_messages()
-    header = header_for(
-        plan, cluster, possible(backend_kind.support(plan, subject)), msgspec.to_builtins(plan), subject
-    )
+    capabilities = possible(backend_kind.support(plan, subject))
+    header = header_for(plan, cluster, capabilities, msgspec.to_builtins(plan), subject)
     stream = None
     if directory is not None:
         directory.write_plan(plan)
         stream = directory.open_history()
+
     try:
-        recorder = Recorder(header, stream, healed)
-        if begun is not None:
-            begun(recorder.history)
+        recorder = Recorder(header, stream, options.healed)
+        if options.begun is not None:
+            options.begun(recorder.history)
         for planned, reason in skips:
             recorder.fault(planned.id, "skipped", 0, {}, reason)
         is_broken = False
         try:
-            run_plan(runnable, cluster, recorder, progress=progress, obstacles_to=obstacles_to)
+            run_plan(runnable, cluster, recorder, progress=options.progress, obstacles_to=obstacles_to)
         except RunBroken as error:
             blame_spares(cluster)
             message = names_in(header).in_error(str(error))
@@ -288,9 +300,10 @@ def _execute(
         if verdict.validity != "valid" and isinstance(cluster, SimulatorBackend) and subject.simulated().kind.hosted:
             _record_shared_state(subject, cluster.now(), recorder)
         if isinstance(cluster, ForkedBackend):
-            has_failed = verdict.validity != "valid"
-            was_rerun = spin_s is None and check_spares(cluster, header, obstacles_to, failed=repeat and has_failed)
-            if repeat and not is_broken and _needs_second_run(cluster, subject, verdict, sampled=sampled):
+            confirms_failure = options.repeat and verdict.validity != "valid"
+            was_rerun = options.spin_s is None and check_spares(cluster, header, obstacles_to, failed=confirms_failure)
+            may_rerun = options.repeat and not is_broken
+            if may_rerun and _needs_second_run(cluster, subject, verdict, sampled=options.sampled):
                 _record_second_run(cluster, recorder, obstacles_to, was_rerun=was_rerun)
                 verdict = check(recorder.history, custom=custom_checkers)
         if verdict.validity == "valid" and _record_broken_hooks(plan, subject, cluster.now(), recorder):
@@ -302,14 +315,7 @@ def _execute(
         if directory is not None:
             recorder.flush()
             directory.write_log(log_lines(recorder.history))
-        unusual_settings = "".join(f"with {setting.words}: " for setting in plan.settings if not setting.is_usual)
-        error.args = (unusual_settings + names_in(header).in_error(str(error)),)
-        if isinstance(error, NotReady) and (advice := start_advice(header, error.ended_node)):
-            error.add_note(advice)
-        for note in ignored_keys_notes(header):  # there is no verdict, and such a key may be the cause
-            error.add_note(note)
-        for note in command_advice(subject, plan.cluster.nodes, error):
-            error.add_note(note)
+        _add_advice(error, plan, subject, header)
         raise error.as_bad_input(plan.campaign, backend) from None
     finally:
         if stream is not None:
@@ -328,7 +334,7 @@ def _execute(
         unstored, path = directory.unstored, directory.path
     work_s = wall_s = time.perf_counter() - started
     if isinstance(cluster, SimulatorBackend | ForkedBackend):
-        work_s = work_of(cluster.work_done(), recorder.history, verdict, spin_s=spin_s)
+        work_s = work_of(cluster.work_done(), recorder.history, verdict, spin_s=options.spin_s)
     return Result(
         plan=plan,
         history=recorder.history,
@@ -341,6 +347,18 @@ def _execute(
         path=path,
         work_s=work_s,
     )
+
+
+def _add_advice(error: HostError, plan: Plan, subject: Subject, header: Header) -> None:
+    """Add to `error` what helps the user find its cause: the run's unusual settings, the nodes' names, and hints."""
+    unusual_settings = "".join(f"with {setting.words}: " for setting in plan.settings if not setting.is_usual)
+    error.args = (unusual_settings + names_in(header).in_error(str(error)),)
+    if isinstance(error, NotReady) and (advice := start_advice(header, error.ended_node)):
+        error.add_note(advice)
+    for note in ignored_keys_notes(header):  # there is no verdict, and such a key may be the cause
+        error.add_note(note)
+    for note in command_advice(subject, plan.cluster.nodes, error):
+        error.add_note(note)
 
 
 def _run_for_evidence(plan: Plan, *, backend: str, subject: Subject) -> Evidence:
@@ -377,8 +395,9 @@ def _record_second_run(
 
 
 def _record_shared_state(subject: Subject, now: int, recorder: Recorder) -> None:
-    """Record the class variables that simulated nodes have changed.  The nodes run in one process and so share them,
-    which may explain the failure.
+    """Record the class variables that simulated nodes have changed.
+
+    The nodes run in one process and so share them, which may explain the failure.
     """
     if names := changed_variables(class_of(subject)):
         recorder.node(0, SHARED_STATE, now, now, 0, {"names": names})
@@ -386,10 +405,9 @@ def _record_shared_state(subject: Subject, now: int, recorder: Recorder) -> None
 
 
 def _record_broken_hooks(plan: Plan, subject: Subject, now: int, recorder: Recorder) -> bool:
-    """Record an error if the run's Byzantine nodes had no chance, because peers reject all that the subject's hooks
-    sign.
+    """Record an error if peers reject all messages that the subject's hooks sign, and return whether they do.
 
-    Such a run is valid without having tested anything.  Return whether an error was recorded.
+    The run's Byzantine nodes then had no chance, so the run is valid without having tested anything.
     """
     events = recorder.history.events if liar_seats(plan.faults) else ()
     byzantine_node = next((event.node for event in events if type(event) is NodeEvent and event.name == LIED), None)

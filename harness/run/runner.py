@@ -82,8 +82,9 @@ class Runner:
         self._progress = progress
 
     async def phases(self, load: Callable[[], Awaitable[None]]) -> None:
-        """Run all phases in order, and record the start of each.  `load` sends the plan's operations, or a test's
-        steps.
+        """Run all phases in order, and record the start of each.
+
+        `load` sends the plan's operations, or a test's steps.
         """
         self._begin_phase("load")
         self._decisions.start()
@@ -138,8 +139,9 @@ class Runner:
         spawn(self.phases(load))
 
     def observer(self) -> Observer:
-        """Create the client that the harness itself uses after the heal.  Its class depends on the
-        subject's adapter.
+        """Create the client that the harness itself uses after the heal.
+
+        Its class depends on the subject's adapter.
         """
         return observation_named(self.plan.adapter).observer()(
             self.plan, self.backend, self.recorder, self.clients.number

@@ -105,10 +105,9 @@ def with_longer_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None
 
 
 def with_changed_subject(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
-    """Apply the changes of the subject file to a stored plan: its roles, its deadline, and other keys that a failure
-    may advise.
+    """Apply the changes of the subject file to a stored plan.  Return the new plan, and a line about them or None.
 
-    Return the plan to run, and a line about the changes or None.
+    This covers the roles, the deadline, and the other keys that the output of a failure may advise to change.
     """
     plan, about_roles = with_changed_roles(plan, where.subject)
     plan, about_deadline = with_longer_deadline(plan, where)
@@ -149,17 +148,17 @@ def _describe_other_target(header: Header, where: RunTarget, plan_file: Path, su
         is_surely_the_same = header.backend == where.backend == "sim" and subject is None
         return None if is_surely_the_same else f"the stored run does not name its subject; this one is of {current}"
     stored = f"{header.subject.name} on {header.backend}"
-    stored_file = header.subject.file and str(
-        plan_file.parent.resolve() / header.subject.file
-    )  # a packed one is relative
+    # The path in a packed run's header is relative to the run's folder.
+    stored_file = header.subject.file and str(plan_file.parent.resolve() / header.subject.file)
     if str(where.subject.file or "") != stored_file:
         current += f" ({subject or where.subject.file})"
     return None if stored == current else f"the stored run was of {stored}; this one is of {current}"
 
 
 def is_replayable(run: Path) -> bool:
-    """Return whether `knhk replay` can rerun this run.  On a full disk, its plan or its history's header may be
-    missing.
+    """Return whether `knhk replay` can rerun this run.
+
+    On a full disk, its plan or its history's header may be missing.
     """
     if run.is_file():
         return True

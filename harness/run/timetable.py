@@ -95,8 +95,9 @@ class Timetable:
             self.call_at(at_ns, call)
 
     async def wait_for(self, restart: Awaitable[object], *, at_ns: int) -> LoadWait:
-        """Stop the plan's clock at the checkpoint `at_ns` until `restart` is done.  Return the wait, for
-        the history.
+        """Stop the plan's clock at the checkpoint `at_ns` until `restart` is done.
+
+        Return the wait, for the history.
         """
         self._stopped_at = at_ns
         await restart
@@ -111,8 +112,9 @@ class Timetable:
 
 
 def planned_end(planned: PlannedFault) -> int | None:
-    """Return the plan's time at which a fault ends, or None if only the run decides that, as for a fault that must
-    first find the leader.
+    """Return the plan's time at which a fault ends, or None if only the run decides that.
+
+    For example, a fault that targets the leader must first find it.
     """
     if not isinstance(planned.start, At) or planned.duration_ns is None or planned.leader:
         return None

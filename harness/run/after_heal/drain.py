@@ -82,8 +82,9 @@ async def drain(observer: Surveyor, backend: Backend, op: Op, load: Evidence) ->
 
 
 async def drain_early(observer: Surveyor, backend: Backend, queues: Sequence[ObjectEntry], *, until: int) -> bool:
-    """Dequeue from `queues` until each acknowledged message is accounted for.  Return False if that is not so by
-    `until`.
+    """Dequeue from `queues` until each acknowledged message is accounted for.
+
+    Return False if that is not so by `until`.
     """
     load = Evidence(observer.recorder.history)
     pause_ns = max(observer.poll_ns, observer.deadline_ns // PAUSES_IN_DEADLINE)

@@ -17,8 +17,9 @@ from harness.run.tasks import sleep
 
 
 async def await_health(observer: Observer, clock: Clock, *, healed_at: int) -> None:
-    """Wait until no core node reports a problem, for at most the recovery time after the heal or the latest such
-    report.
+    """Wait until each core node reports that it is healthy.
+
+    The limit is the recovery time, counted from the heal or from the latest unhealthy report, whichever is later.
     """
     history = observer.recorder.history
     quorum = history.header.quorum

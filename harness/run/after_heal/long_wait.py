@@ -58,8 +58,9 @@ class LongWaitTimer:
         self._first_count: int | None = None
 
     async def pause(self) -> bool:
-        """Sleep for a pause that grows with the time waited.  Return False, without sleeping, if the wait is already
-        over.
+        """Sleep for a pause that grows with the time waited.
+
+        Return False, without sleeping, if the wait is already over.
         """
         now = self._backend.now()
         if now >= self._until or self.is_out_of_work:
@@ -113,8 +114,9 @@ async def wait_for_lost_writes(observer: Observer, backend: Backend, *, healed_a
 
 
 def may_show_late(entry: ObjectEntry) -> bool:
-    """Return whether a write to the object may show late.  A linearizable one must show it at once, unless it is a
-    queue.
+    """Return whether a write to the object may show late.
+
+    A linearizable one must show it at once, unless it is a queue.
     """
     workload = workload_of(entry)
     return workload.drains or not workload.linearizable

@@ -23,9 +23,7 @@ from harness.support.named import is_reference
 
 
 def lacks_writes(history: History, newest_from: int) -> bool:
-    """Return whether the checkers would reject the latest reads, which are the events from the index
-    `newest_from` on.
-    """
+    """Return whether the checkers would reject the latest reads: the events from the index `newest_from` on."""
     header = history.header
     names = checks_for(header, filter(_may_lag, header.objects))
     if not names:

@@ -1,5 +1,4 @@
-"""The *observer*: the harness's own client, which waits for the nodes to converge after the heal and does the final
-reads.
+"""The harness's own client, which waits for the nodes to converge after the heal, and then does the final reads.
 
 The *heal* is the moment when all faults have ended.  The *core* nodes are those that must then recover, and the
 *deadline* is the time that they have for it.  The runner calls `converge` and then `final_reads`.  All later steps of
@@ -150,8 +149,7 @@ class Observer:
         return reads + [op for entry in objects if entry.compared for op in self._covering_reads(entry)]
 
     def _covering_reads(self, entry: ObjectEntry) -> list[Op]:
-        """Return the extra reads that a workload derives from the clients' requests, such as one for each key that was
-        written.
+        """Return the extra reads that a workload derives from the load, such as one for each written key.
 
         They depend on the history and not on the plan, so a shrunk plan gets fewer of them.
         """
@@ -223,8 +221,9 @@ class Observer:
             self._give_up_at = now + self.busy_extra_ns
 
     async def stay_quiet(self, quiet: Quiet) -> None:
-        """Wait without sending anything.  A plan may ask for this in place of `converge`, whose reads could repair a
-        node.
+        """Wait without sending anything.
+
+        A plan may ask for this in place of `converge`, whose reads could repair a node.
 
         `final_reads` then retries for at most `quiet.rereads_ns`.
         """
@@ -234,8 +233,9 @@ class Observer:
         self.recorder.node(self.plan.core[0], QUIET, now, now, 0, {"for_ns": quiet.for_ns})
 
     def _is_settled(self, state: Hashable) -> bool:
-        """Return whether the wait can end after a poll that has found `state`.  A state of None means that the nodes
-        differ.
+        """Return whether the wait can end after a poll that has found `state`.
+
+        A state of None means that the nodes differ.
         """
         if state is None:
             return False
@@ -248,8 +248,9 @@ class Observer:
 
     @cached_property
     def _awaits_duplicates(self) -> bool:
-        """Whether to wait out the deadline for duplicate jobs.  A job is delivered again only after its lease has
-        expired.
+        """Whether to wait out the deadline for duplicate jobs.
+
+        A job is delivered again only after its lease has expired.
         """
         return awaits_repeats(self.recorder.history)
 
@@ -299,9 +300,8 @@ class Observer:
         uncompared = [entry for entry in objects if workload_of(entry).owned or workload_of(entry).drains]
         if not uncompared:
             return
-        if all(map(self._drains_early, uncompared)) and await drain_early(
-            self, self._backend, uncompared, until=self._deadline_at
-        ):
+        may_end_early = all(map(self._drains_early, uncompared))
+        if may_end_early and await drain_early(self, self._backend, uncompared, until=self._deadline_at):
             return
         if self._backend.now() < self._deadline_at:
             await sleep(self._backend, self._deadline_at - self._backend.now())
@@ -397,8 +397,9 @@ class Observer:
             await sleep(self._backend, self.poll_ns)
 
     async def _common_state(self, *, final: bool) -> Hashable:
-        """Send each probe to all core nodes.  Return their common state, or None if they differ or a node did not
-        answer.
+        """Send each probe to all core nodes.
+
+        Return their common state, or None if they differ or a node did not answer.
         """
         common = []
         self._poll_start_index = len(self.recorder.history.events)
@@ -426,7 +427,8 @@ class Observer:
         while self.plan.recovery and (failed := [node for node in answers if answers[node].outcome != "ok"]):
             is_starting = any(answers[node].error == client_errors.NOT_STARTED for node in failed)
             awaits_start = is_starting and self.plan.awaits_backlog and backend.now() < until
-            if len(failed) < len(answers) and not awaits_start and self._followers_refuse(op):
+            has_any_answer = len(failed) < len(answers)
+            if has_any_answer and not awaits_start and self._followers_refuse(op):
                 return {node: answer for node, answer in answers.items() if node not in failed}
             if backend.now() >= until and self._answers_old_requests():
                 self._restart_deadline()
@@ -470,17 +472,19 @@ class Observer:
         def started(node: int) -> None:
             if recorded:
                 number, now = op_ids.setdefault(node, self._number()), self._backend.now()
-                process = f"{OBSERVER}{node}.{role or (self._final_role if final else 'quiesce')}"
+                default_role = self._final_role if final else "quiesce"
+                process = f"{OBSERVER}{node}.{role or default_role}"
                 fields = {"object": op.object, "action": op.action, "value": op.value, "final": final}
                 self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **fields))
 
         def answered(node: int, answer: Answer) -> None:
             if recorded:
+                is_unanswered_read = answer.outcome == "info" and not writes
                 self.recorder.record(
                     Complete(
                         op=op_ids[node],
                         t=self._backend.now(),
-                        outcome="fail" if answer.outcome == "info" and not writes else answer.outcome,  # type: ignore[arg-type]
+                        outcome="fail" if is_unanswered_read else answer.outcome,  # type: ignore[arg-type]
                         value=answer.value,
                         error=answer.error,
                         commit=op.value if answer.certificate is not None else None,

@@ -62,9 +62,9 @@ SENDS_MAX = 8
 TRIES_PER_DEADLINE = 50
 """The pause between two tries is the deadline divided by this, but at least the observer's poll interval."""
 SERIES_MAX = 1000
-"""The maximum number of series that the repeated load sends while it gets errors."""
+"""The maximum number of series (requests with those that they need) that step 4 sends while it gets errors."""
 WRITE, READ = "(write)", "(read)"
-"""A *step* is one of these two, a new write or the final reads, or else the name of another write action."""
+"""`_run_steps` takes steps of three kinds: a new write, the object's reads, or the name of another write action."""
 
 
 class Recovery:
@@ -91,9 +91,8 @@ class Recovery:
         if (self._refused or not has_served) and await self.operator():
             has_served = await self._serves_again()
         if has_served and self._shows_new_writes and any(role.workers for role in self._plan.roles):
-            await WorkerTurns(
-                self._observer, self._faults, self._values, self._spare, self._history_since_final_reads
-            ).take_turns()
+            ending = self._history_since_final_reads
+            await WorkerTurns(self._observer, self._faults, self._values, self._spare, ending).take_turns()
 
     async def _serves_again(self) -> bool:
         """Take steps 1 to 4, and return whether they have succeeded."""
@@ -109,8 +108,7 @@ class Recovery:
         return not self._repeats_load or await self._repeat_load()
 
     async def _repeat_load(self) -> bool:
-        """Send each action of the load again.  Return False if one has failed, other than by a refusal that may be
-        correct.
+        """Send each action of the load again.  Return False if one fails, unless its refusal may be correct.
 
         This is skipped if no node has taken a new write.  It is also skipped after a crash, because the crashed node
         may have had the only copy of a key, and the checker `crashes` reports that run anyway.
@@ -146,7 +144,7 @@ class Recovery:
         header = self._recorder.history.header
         is_served = partial(load.is_served, pause_ns=self._pause_ns)
         for next_series in series:
-            if self._refused:
+            if self._refused:  # try this series without waiting for a deadline
                 if await is_served(next_series, within_ns=0):
                     continue
                 if is_refused_repeatedly(header, self._requests_so_far()):
@@ -187,8 +185,7 @@ class Recovery:
         return (await self._observer.survey([node], op, writes=writes, role=role, timeout_ns=self._timeout_ns))[node]
 
     def _extend_timeout(self) -> bool:
-        """If the latest requests have timed out, raise the timeout to half a deadline.  Return whether it was raised
-        now.
+        """Increase the timeout to half a deadline if the latest requests timed out.  Return whether it has changed.
 
         A long poll may rightly answer later than the clients wait.  If it now succeeds, the run is unknown and not
         invalid.

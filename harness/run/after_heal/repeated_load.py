@@ -113,7 +113,8 @@ class RepeatedLoad:
             for entry in by_suspicion[:OBJECTS_MAX]:
                 series += _series_on(entry, sent_to[entry], served, spare=self._spare.get(name, {}))
             workload = workload_of(by_suspicion[0])
-            if len(self._serving) >= 2 and by_suspicion[0].has_code and workload.example[0]:
+            has_example_write = by_suspicion[0].has_code and workload.example[0]
+            if len(self._serving) >= 2 and has_example_write:
                 reads = served.intersection(self._spare.get(name, {}), workload.reads)
                 series += islice(self._series_for_write_errors(sent_to, served), NODE_SERIES_MAX)
                 series += islice(self._series_for_read_errors(sent_to, reads), NODE_SERIES_MAX)
@@ -122,9 +123,7 @@ class RepeatedLoad:
     def _series_for_write_errors(
         self, sent_to: dict[ObjectEntry, list[Operation]], served: set[str]
     ) -> Iterator[Series]:
-        """Yield write series for each object and node whose writes ended in errors, those with the most
-        errors first.
-        """
+        """Yield write series for each object and node whose writes had errors, most errors first."""
         write = workload_of(next(iter(sent_to))).a_write[0]
         errors: dict[tuple[ObjectEntry, int], list[Operation]] = {}
         for entry, sent in sent_to.items():
@@ -175,9 +174,9 @@ class RepeatedLoad:
                 return True
             if rounds >= TRIES_MIN and self._backend.now() >= until and not goes_on():
                 break
-            rationing_pause_ns = (
-                stock.pause_ns(left_before - len(stock.left), until - self._backend.now()) if stock else 0
-            )
+            rationing_pause_ns = 0
+            if stock:
+                rationing_pause_ns = stock.pause_ns(left_before - len(stock.left), until - self._backend.now())
             await sleep(self._backend, max(pause_ns, rationing_pause_ns))
         return False
 
@@ -219,8 +218,9 @@ class RepeatedLoad:
         return [*serving[first:], *serving[:first], *(node for node in nodes if node not in serving)]
 
     async def _try_series(self, series: Series, number: int, node: int) -> bool:
-        """Send the whole series once to `node`: the new write, the main request, and the release of a lock.  Return
-        whether it was served.
+        """Send the whole series once to `node`: the new write, the main request, and the release of a lock.
+
+        Return whether it was served.
         """
         entry, workload = series.entry, workload_of(series.entry)
         if not series.follows_write:
@@ -230,6 +230,7 @@ class RepeatedLoad:
         action, written = workload.new_write(value)
         outcome = await self._send_request(entry, name, (action, written, None), number, node)
         if outcome != "ok":
+            # For a lock, the new write is an acquire.  `workload.turn` is (acquire, release) then, and otherwise None.
             if workload.turn and outcome == "info":
                 self._maybe_held.add(entry.name)
             elif entry.name in self._maybe_held:
@@ -338,8 +339,9 @@ def _trailing_failures(entry: ObjectEntry, sent: Sequence[Operation]) -> int:
 
 
 def _may_be_held(entry: ObjectEntry, load: Evidence) -> bool:
-    """Return whether the object is a lock that a client may still hold.  An acquire without an answer may take effect
-    at any time.
+    """Return whether the object is a lock that a client may still hold.
+
+    An acquire without an answer may take effect at any time.
     """
     turn = workload_of(entry).turn
     if turn is None:

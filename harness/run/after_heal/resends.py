@@ -101,8 +101,9 @@ class _Resender:
                 return
 
     async def _succeeds(self, op: Op) -> bool:
-        """Try `op` on one core node after the other, because followers may refuse.  Return whether any node accepted
-        it.
+        """Try `op` on one core node after the other, because followers may refuse.
+
+        Return whether any node accepted it.
         """
         for node in self._observer.core:
             if await self._succeeds_on(node, op):

@@ -39,8 +39,9 @@ class Stock:
         return len(self.left) > self._reserve
 
     def advance(self, *, may_repeat: bool) -> None:
-        """Move on to the next operation.  With `may_repeat`, the current one goes to the back, and is
-        used again later.
+        """Move on to the next operation.
+
+        With `may_repeat`, the current one goes to the back, and is used again later.
         """
         used = self.left.popleft()
         if may_repeat:

@@ -86,8 +86,9 @@ class WorkerTurns:
                 return
 
     async def _test_role(self, role: Role) -> bool:
-        """Give each worker of `role` its first turn, and then test the suspects.  Return False if a
-        worker has failed.
+        """Give each worker of `role` its first turn, and then test the suspects.
+
+        Return False if a worker has failed.
         """
         workers = self._workers_of(role)
         fault_kinds = [kind for kind in KEEP_AWAY if role.allows(kind) and self._is_possible(kind, role)]
@@ -101,9 +102,10 @@ class WorkerTurns:
         suspects = []
         for worker in workers:
             others = [node for node in workers if node != worker]
-            if gentle_fault is None or not await self._run_turn(
-                worker, {gentle_fault: others}, self._observer.deadline_ns
-            ):
+            has_worked = False
+            if gentle_fault is not None:  # if only kills are possible, there is no first turn
+                has_worked = await self._run_turn(worker, {gentle_fault: others}, self._observer.deadline_ns)
+            if not has_worked:
                 suspects.append(worker)
         return await self._test_suspects(suspects, workers, gentle_fault, may_kill=KILL in fault_kinds)
 
@@ -130,8 +132,9 @@ class WorkerTurns:
         return True
 
     def _workers_of(self, role: Role) -> list[int]:
-        """Return the role's workers that must still work.  The seed shuffles them, because a run may test only the
-        first.
+        """Return the role's workers that must still work.
+
+        The seed shuffles them, because a run may test only the first.
         """
         gone = {*nodes_under(Leave, self._plan.faults), *byzantine_seats(self._plan), *self._faults.removed}
         workers = [node for node in role.nodes if node not in gone and node not in self._observer.recorder.excused]
@@ -149,14 +152,15 @@ class WorkerTurns:
     # One turn
 
     async def _run_turn(self, worker: int, away: Away, within_ns: int, *, is_last: bool = False) -> bool:
-        """Keep the workers in `away` away, submit work, and bring them back.  Return whether `worker` did some within
-        `within_ns`.
+        """Keep the workers in `away` away, submit work, and bring them back.
+
+        Return whether `worker` did some within `within_ns`.
         """
         away = {fault_kind: sorted(nodes) for fault_kind, nodes in away.items() if nodes}
         present = [node for node in self._observer.core if all(node not in nodes for nodes in away.values())]
         # The nodes that get the requests: the worker itself if it serves clients, or else the other core nodes.
-        entry_nodes = [worker] if worker in present or not present else present
-        entries = self._writable_objects(entry_nodes[0])
+        target_nodes = [worker] if worker in present or not present else present
+        entries = self._writable_objects(target_nodes[0])
         objects = [entry.name for entry in entries]
         by_answer = [entry.name for entry in entries if _is_done_when_answered(entry)]
         self._record(worker, ALONE, away=away, is_last=is_last, objects=objects, by_answer=by_answer)
@@ -166,18 +170,19 @@ class WorkerTurns:
                 errors.append(error)
             else:
                 active_faults.append(fault)
-        has_worked = not errors and await self._submit_until_done(
-            worker, entries, entry_nodes, within_ns, is_last=is_last
-        )
+        has_worked = False
+        if not errors:
+            has_worked = await self._submit_until_done(worker, entries, target_nodes, within_ns, is_last=is_last)
         errors += [await _call_backend(self._backend.lift, fault) for fault in active_faults]
         self._record(worker, ALONE_ENDED, error="; ".join(filter(None, errors)))
         return has_worked
 
     async def _submit_until_done(
-        self, worker: int, entries: list[ObjectEntry], entry_nodes: list[int], within_ns: int, *, is_last: bool
+        self, worker: int, entries: list[ObjectEntry], target_nodes: list[int], within_ns: int, *, is_last: bool
     ) -> bool:
-        """Submit new work at growing intervals, until each of `entries` shows some as done.  Return whether that was in
-        time.
+        """Submit new work at growing intervals, until each of `entries` shows some as done.
+
+        Return whether that was in time.
 
         A slow worker may first do the jobs of earlier turns.  Each of those restarts its time, and it gets no more work
         meanwhile.  But they do not end the turn, because a later stage of a pipeline may show what another worker has
@@ -195,7 +200,7 @@ class WorkerTurns:
         while True:
             asked_at = backend.now()
             for entry in entries:
-                await self._read_results(entry, entry_nodes, written)
+                await self._read_results(entry, target_nodes, written)
             ending = Evidence(self._ending())
             *_, turn = turns(ending)
             entries = undone(ending, turn)
@@ -212,7 +217,7 @@ class WorkerTurns:
                 self._record(worker, OVERTIME)
             if asked_at >= next_write_at:
                 for entry in entries:
-                    written += await self._write(entry, entry_nodes)
+                    written += await self._write(entry, target_nodes)
             if not is_overtime:
                 pause_ns = max(self._observer.poll_ns, (backend.now() - started_at) // BACKOFF_DIVISOR)
                 await sleep(backend, max(0, min(pause_ns, deadline_at - backend.now())))
@@ -253,39 +258,41 @@ class WorkerTurns:
             _, value, _ = self._spare[entry.workload][action].left.popleft()
             yield Op(entry.name, entry.type, action, value)
 
-    async def _write(self, entry: ObjectEntry, entry_nodes: list[int]) -> list[Op]:
-        """Submit new work to one node after the other until one accepts it, as only a leader may.  Return all that was
-        sent.
+    async def _write(self, entry: ObjectEntry, target_nodes: list[int]) -> list[Op]:
+        """Submit new work to one node after the other until one accepts it, as only a leader may.
+
+        Return all that was sent.
         """
         sent = []
-        for node in entry_nodes:
+        for node in target_nodes:
             writes = list(self._new_writes(entry, node))
             sent += writes
             if "ok" in [(await self._send(node, write, writes=True)).outcome for write in writes]:
                 break
         return sent
 
-    async def _read_results(self, entry: ObjectEntry, entry_nodes: list[int], written: list[Op]) -> None:
-        """Send the reads that would show whether the work in `written` is done.  The checker finds them
-        in the history.
+    async def _read_results(self, entry: ObjectEntry, target_nodes: list[int], written: list[Op]) -> None:
+        """Send the reads that would show whether the work in `written` is done.
+
+        The checker finds them in the history.
         """
         workload = workload_of(entry)
         if _is_done_when_answered(entry):
             return
         if workload.drains:
-            await self._drain(entry, entry_nodes)
+            await self._drain(entry, target_nodes)
             return
         reads = reads_of(entry)
         if workload.covering_reads:
             sent = [(op.action, op.value) for op in written if op.object == entry.name]
             reads = [Op(entry.name, entry.type, *read) for read in workload.covering_reads(sent)]
         for read in reads:
-            await self._observer.survey(entry_nodes, read, role=_PROCESS_SUFFIX)
+            await self._observer.survey(target_nodes, read, role=_PROCESS_SUFFIX)
 
-    async def _drain(self, entry: ObjectEntry, entry_nodes: list[int]) -> None:
+    async def _drain(self, entry: ObjectEntry, target_nodes: list[int]) -> None:
         """Dequeue until the queue is empty, because messages of earlier turns may be ahead of this turn's."""
         dequeue = Op(entry.name, entry.type, entry.finals[0].action, entry.finals[0].value)
-        for node in entry_nodes:
+        for node in target_nodes:
             for _ in range(DEQUEUES_MAX):
                 if (await self._send(node, dequeue, writes=True)).value is None:
                     break

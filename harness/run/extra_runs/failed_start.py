@@ -36,8 +36,9 @@ only half as many are tried, because each may wait for the whole `start_s`.
 
 
 def seed_that_starts(failure: FailedStart, plan: Plan, subject: Subject, make: Callable[[Plan], Backend]) -> int | None:
-    """Return a seed with which the nodes start, as proof that `failure` is a bug.  Return None if there is no such
-    proof.
+    """Return a seed with which the nodes start, as proof that `failure` is a bug.
+
+    Return None if there is no such proof.
 
     `make` creates a backend for a plan.
     """

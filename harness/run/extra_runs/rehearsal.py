@@ -46,8 +46,9 @@ _problem_by_subject: dict[Subject, str | None] = {}
 
 
 class JudgedRun(Protocol):
-    """The part of `harness.run.execution.Result` that is needed here.  Importing that class would make
-    an import cycle.
+    """The part of `harness.run.execution.Result` that is needed here.
+
+    Importing that class would make an import cycle.
     """
 
     @property
@@ -64,8 +65,9 @@ def with_rehearsal(plan: Plan) -> Plan:
 
 
 def why_lies_do_not_count(plan: Plan, subject: Subject, run: Callable[[Plan], JudgedRun]) -> str | None:
-    """Rehearse with the start of the plan's load.  Return what is wrong with the hooks, or None if peers accept their
-    output.
+    """Rehearse with the start of the plan's load.
+
+    Return what is wrong with the hooks, or None if peers accept their output.
     """
     if subject not in _problem_by_subject:
         short_plan = _short_plan_without_faults(plan)
@@ -79,8 +81,9 @@ def why_lies_do_not_count(plan: Plan, subject: Subject, run: Callable[[Plan], Ju
 
 
 def _short_plan_without_faults(plan: Plan) -> Plan:
-    """Return the start of the plan's load, without faults.  Performance checks are left out, because
-    hooks take time.
+    """Return the start of the plan's load, without faults.
+
+    Performance checks are left out, because hooks take time.
     """
     operations = plan.operations[:OPERATIONS_MAX]
     load_ns = min(plan.load_ns, max((op.at_ns for op in operations), default=0) + SECOND)
@@ -109,9 +112,7 @@ def problem_of(rehearsal: JudgedRun, harm: str = "") -> str | None:
 
 
 def findings_of(rehearsal: JudgedRun) -> Findings:
-    """Return what the rehearsal's fault has recorded about the hooks, such as the kinds of message that
-    `sign` changed.
-    """
+    """Return what the rehearsal has recorded about the hooks, such as the message kinds that `sign` changed."""
     proofs = (event.evidence for _, event in rehearsal.evidence.faults)
     encoded = next((proof["findings"] for proof in proofs if "findings" in proof), "{}")
     return msgspec.json.decode(str(encoded), type=Findings)

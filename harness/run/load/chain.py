@@ -32,9 +32,7 @@ class Chain:
         self._trials = 0
 
     def to_send(self, operation: PlannedOperation, workload: Workload, node: int) -> PlannedOperation | None:
-        """Return the operation to send to `node` in place of a `chained` one, or None if the workload chooses to send
-        nothing.
-        """
+        """Return the operation to send to `node` in place of a `chained` one.  None means that nothing is sent."""
         if workload.chooses is None:
             return operation
         if operation.action == "write" and not self._turns_into_cas(node):

@@ -3,9 +3,9 @@
 The runner creates one `Clients` for a run.  It schedules the operations, and hands each to the `Client` that the plan
 names.  A *request* is what a client sends at once: one operation, or several writes for one commit.
 
-A client has at most one request in flight, and queues the others that are due.  If the plan lets any client send a
-request, and its own is busy, a *spare client* of the same node sends it instead.  So a slow subject does not slow down
-the load.
+A client has at most one request in flight.  In an *open-loop* load, each request is due at a planned time, and a busy
+client queues it.  If the plan allows that, a *spare client* of the same node sends it instead, so that a slow subject
+does not slow down the load.  In a *closed-loop* load, a client sends its next request when it has the previous answer.
 
 As in Jepsen, an operation ends as "ok", "fail" (it certainly had no effect) or "info" (unknown, as after a timeout).
 After "info", the old operation may still take effect, so the client continues under a new process name.  A read changes
@@ -14,7 +14,8 @@ nothing, so a read without an answer counts as "fail".
 Some workloads have *turns*: a client acquires an object such as a lock, uses it and releases it.  A client that follows
 the leader changes its node only between turns, so it releases a lock where it acquired it.
 
-A node with a twin (`twin_writes`) is Byzantine, so its answers prove nothing.  Each write to it ends as "info".
+A node that runs twice under one identity has a *twin* (`twin_writes`).  It is Byzantine, so its answers prove nothing,
+and each write to it ends as "info".
 """
 
 from __future__ import annotations
@@ -240,42 +241,45 @@ class Client:
         self._node = self._node_for(request[0])
         if self._node != request[0].node:
             request = [replace(operation, node=self._node) for operation in request]
-        backend, process = self._backend, f"{self._name}.{self._process_number}"
         instance, on_answer = request[0].node, self._complete
         if self._twins and self._may_divert(request[0]) and (diverted := self._twins.divert(request[0].id)):
-            (node, instance), on_answer = diverted, self._complete_as_unknown
+            node, instance = diverted
+            on_answer = self._complete_as_unknown
             request = [replace(operation, node=node, again=None) for operation in request]
+
         self._current = request
         self.begun += 1
-        now, first = backend.now(), request[0]
-        workload = self._workload = self._workload_of(first)
+        now, first = self._backend.now(), request[0]
+        process = f"{self._name}.{self._process_number}"
+        self._workload = self._workload_of(first)
         for operation in request:
-            # `symbol` tells checkers what the action and the value alone do not show.
-            symbol = None if operation.seen is None else {"seen": operation.seen}
-            if workload.only_reads and self._is_read(operation):
-                symbol = {**(symbol or {}), "reads": True}
-            self._record(
-                Invoke(
-                    op=operation.id,
-                    process=process,
-                    node=operation.node,
-                    t=now,
-                    intended=now if operation.closed else self._timetable.became_due(operation.at_ns),
-                    object=operation.object,
-                    action=operation.action,
-                    value=operation.value,
-                    symbol=symbol,
-                    level=operation.level,
-                    request=operation.request,
-                )
-            )
-        other_writes = (
-            tuple(_to_backend_op(operation, process) for operation in request[1:]) if len(request) > 1 else ()
-        )
+            self._record_invocation(operation, process, now)
+
+        other_writes = tuple([_to_backend_op(operation, process) for operation in request[1:]])
         timeout_ns = self._timeout_ns if first.object else time_limit_ns(first.action, self._timeout_ns)
-        backend.call_at(now + timeout_ns, partial(self._complete, request, TIMEOUT_ANSWER))
-        backend.invoke(
-            instance, declared(_to_backend_op(first, process, other_writes), workload), partial(on_answer, request)
+        self._backend.call_at(now + timeout_ns, partial(self._complete, request, TIMEOUT_ANSWER))
+        op = declared(_to_backend_op(first, process, other_writes), self._workload)
+        self._backend.invoke(instance, op, partial(on_answer, request))
+
+    def _record_invocation(self, operation: PlannedOperation, process: str, now: int) -> None:
+        # `symbol` tells checkers what the action and the value alone do not show.
+        symbol = None if operation.seen is None else {"seen": operation.seen}
+        if self._workload.only_reads and self._is_read(operation):
+            symbol = {**(symbol or {}), "reads": True}
+        self._record(
+            Invoke(
+                op=operation.id,
+                process=process,
+                node=operation.node,
+                t=now,
+                intended=now if operation.closed else self._timetable.became_due(operation.at_ns),
+                object=operation.object,
+                action=operation.action,
+                value=operation.value,
+                symbol=symbol,
+                level=operation.level,
+                request=operation.request,
+            )
         )
 
     def _may_divert(self, operation: PlannedOperation) -> bool:
@@ -318,6 +322,7 @@ class Client:
         self._current = ()
         first, outcome = request[0], answer.outcome
         workload, is_read = self._workload, self._is_read(first)
+        # An adapter may return False for a failed `cas`, where it should raise a refusal.
         if outcome == "ok" and answer.value is False and not is_read and workload.refusable:
             outcome, answer = "fail", Answer("fail", error=ANSWERED_FALSE)
         if outcome == "info":
@@ -465,8 +470,7 @@ class Clients:
         return answered if client.busy else None
 
     def _client_for(self, operation: PlannedOperation) -> Client:
-        """Return the client that sends `operation`: its own, or a spare client if its own is busy and the plan allows
-        that.
+        """Return the client that sends `operation`: its own, or a spare client if its own is busy.
 
         The first idle spare client is chosen, so that the later ones stay idle and can close their connections.
         """
@@ -497,8 +501,9 @@ class Clients:
         return self._acknowledgements.next
 
     def pause_holder(self) -> Future[int]:
-        """Wait for the next client that acquires an object, and pause all clients of its node.  The future gives that
-        node.
+        """Wait for the next client that acquires an object, and pause all clients of its node.
+
+        The future gives that node.
         """
         self._pauses.waiting.append(Future())
         return self._pauses.waiting[-1]
@@ -547,8 +552,9 @@ class Clients:
         self._recorder.answered_late_at = self._backend.now()
 
     async def invoke(self, operation: PlannedOperation) -> Any:
-        """Send an operation now, even after `close`, and return its value.  Raises OperationFailed unless it ends as
-        "ok".
+        """Send an operation now, even after `close`, and return its value.
+
+        Raises OperationFailed unless it ends as "ok".
         """
         client = self._direct_clients.setdefault(operation.client, self._create_client(operation.client))
         answered = client.answered = Future[Complete]()

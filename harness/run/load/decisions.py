@@ -88,8 +88,9 @@ class Decisions:
             self._record(node, MISSING, {"error": error, "has_answered": node in self._last_answers})
 
     def take(self, node: int, shown: Shown) -> None:
-        """Record the decisions in a node's answer that are not yet recorded.  Of a node's malformed answers, record the
-        first.
+        """Record the decisions in a node's answer that are not yet recorded.
+
+        Of a node's malformed answers, record the first.
         """
         if node not in self._nodes:
             return

@@ -37,8 +37,9 @@ _total_s = 0.0
 
 
 def work_of(done: WorkDone, history: History, verdict: Verdict, *, spin_s: float | None = None) -> float:
-    """Return the work seconds of a simulated run.  `spin_s` is the watchdog's timeout, if the caller has
-    shortened it.
+    """Return the work seconds of a simulated run.
+
+    `spin_s` is the watchdog's timeout, if the caller has shortened it.
     """
     work_s = START_S + done.events * EVENT_S + done.system_calls * SYSTEM_CALL_S
     # The event "repeated" records a determinism check.  Skip it, because earlier runs decide whether there is one.
@@ -58,8 +59,9 @@ class Charge:
 
 @contextmanager
 def charged_run() -> Iterator[Charge]:
-    """Add one run to this process's total.  The block sets `work_s` of the yielded charge.  If it raises first, START_S
-    counts.
+    """Add one run to this process's total.
+
+    The block sets `work_s` of the yielded charge.  If it raises first, START_S counts.
 
     Extra runs inside the block do not count.  A process makes some of them only once, so their cost would depend on the
     order of the runs.

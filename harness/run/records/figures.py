@@ -34,8 +34,9 @@ BUSY_SHARE_MIN = 0.25
 
 
 def main_figures(verdict: Verdict) -> dict[str, float]:
-    """Return the verdict's figures that FIGURES lists.  Only valid results count, so each figure is evidence of a claim
-    that held.
+    """Return the verdict's figures that FIGURES lists.
+
+    Only valid results count, so each figure is evidence of a claim that held.
     """
     figures = {}
     for result in verdict.results:

@@ -94,9 +94,7 @@ def header_for(
 
 
 def _format_for(plan: Plan) -> int:
-    """Return the lowest history format that can hold the run, so that older releases can read as many histories as
-    possible.
-    """
+    """Return the oldest history format that can hold the run, so that older releases can read it if possible."""
     for planned in plan.faults:
         if isinstance(planned.fault, LinksFault) and isinstance(planned.fault.links, LinkBlocks):
             return BLOCKS_FORMAT

@@ -25,8 +25,9 @@ HEAD = "#[Histogram log format version 1.2]\n#[StartTime: 0.000 (seconds since t
 
 
 def log_line(tag: str, begin: int, end: int, values: Any) -> str:
-    """Return the line for the HdrHistogram `values` of the interval from `begin` to `end`.  All arguments are in
-    nanoseconds.
+    """Return the line for the HdrHistogram `values` of the interval from `begin` to `end`.
+
+    All arguments are in nanoseconds.
     """
     times = f"{begin / 1e9:.3f},{(end - begin) / 1e9:.3f},{values.get_max_value() / 1e6:.3f}"
     line = f"{times},{values.encode().decode()}\n"

@@ -114,8 +114,9 @@ class Recorder:
     def fault(
         self, fault: str, stage: Any, t: int, evidence: Proof, note: str = "", *, begun: int | None = None
     ) -> None:
-        """Append that the fault with the id `fault` has reached `stage`.  For its end, `begun` is when the lifting
-        began.
+        """Append that the fault with the id `fault` has reached `stage`.
+
+        For its end, `begun` is when the lifting began.
         """
         self.append(FaultEvent(fault=fault, stage=stage, t=t, evidence=evidence, note=note, begun=begun))
 
@@ -128,8 +129,9 @@ class Recorder:
         self.append(NodeEvent(node=node, name=name, monotonic=monotonic, wall=wall, t=t, data=data))
 
     def broken(self, why: str, t: int, *, cannot_follow: bool = False) -> None:
-        """Append that the run has broken off: the harness has failed, or cannot simulate what the subject does.  No
-        checker judges such a history.
+        """Append that the run has broken off: the harness has failed, or cannot simulate what the subject does.
+
+        No checker judges such a history.
         """
         data: dict[str, Any] = {"error": why}
         if cannot_follow:
@@ -141,8 +143,9 @@ class Recorder:
         self._write(lambda writer: writer.flush())
 
     def append(self, event: Event) -> None:
-        """Append an event that is already in its stored form.  Only lone surrogates in its texts are escaped, as UTF-8
-        cannot hold them.
+        """Append an event that is already in its stored form.
+
+        Only lone surrogates in its texts are escaped, as UTF-8 cannot hold them.
         """
         if len(self._events) >= EVENTS_MAX:
             raise HistoryFull(f"a history holds at most {EVENTS_MAX} events")

@@ -193,8 +193,9 @@ def point_latest(run: Path) -> None:
 
 
 def mark_retried(run: Path, retried: Retried) -> None:
-    """Note in a stored run that it was retried.  If that fails, the report just shows the attempt as a
-    run of its own.
+    """Note in a stored run that it was retried.
+
+    If that fails, the report just shows the attempt as a run of its own.
     """
     with suppress(OSError):
         (run / RETRIED).write_bytes(msgspec.json.encode(retried) + b"\n")
@@ -281,8 +282,9 @@ class Presented(msgspec.Struct, frozen=True):
 
 
 def note_presented(store: Path, run: Path | None) -> None:
-    """Note the failure that a sweep has printed, so that `knhk show` explains the same one.  None means
-    that it passed.
+    """Note the failure that a sweep has printed, so that `knhk show` explains the same one.
+
+    None means that it passed.
     """
     presented = Presented(f"{run.parent.name}/{run.name}" if run else "", stamp())
     with suppress(OSError):  # without the note, `show` takes the newest failure
