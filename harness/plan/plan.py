@@ -321,7 +321,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     waits: bool = False
     """Whether some simulated nodes of the reference mesh wait for their peers during the load, for the audit."""
     fault_writes: dict[str, tuple[tuple[str, Any, float | None], ...]] | None = None
-    """By object, the (action, value, seen) of the writes for scenes or an ambush: `harness.run.reactive.real_load`."""
+    """By object, the (action, value, seen) of writes for reactive faults: `harness.run.reactive.workload_requests`."""
     listed: ListedCases | None = None
     """The cases from the list of partial faults that its faults stand for."""
 

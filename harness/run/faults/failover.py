@@ -1,11 +1,17 @@
-"""Carries out the fault `failover`: keeps one node away, and asks the other nodes until they serve.
+"""Carries out the fault `failover`, which tests that the cluster serves while one node is away.
 
-The requests begin when all other faults are lifted.  Each object is read, because a store may have one object only on
-the node that is away.  Then each type gets a new write.  The reads come first, so that no write hides a lost one.  The
-checker says whether each node must succeed, or only one, because followers may refuse.  The real load comes last
-(`repeated_load`).
+The nemesis calls `AbsentNode.start`, which kills, pauses or isolates the node.  It calls `stop` when the load is over
+and all faults are ending.  `stop` waits until the other faults are lifted, and then *probes* the remaining nodes:
 
-A user's workload gets only reads, because its checker may know only the writes of its own load.
+1. It reads each object, because a store may keep an object only on the absent node.
+2. It writes to one object of each type.  The reads come first, so that no new write hides a lost one.
+3. It sends each action of the run's load again: see `harness.run.after_heal.repeated_load`.
+
+Each probe is retried until it succeeds or the deadline passes.  Only then does the absent node return.
+`checkers.service.failover` judges the recorded requests.  It also says whether a probe must succeed on each node or
+only on one, because the followers of some subjects refuse requests.
+
+A user's own workload gets only reads, because its checker may know only the writes of its own load.
 """
 
 from __future__ import annotations
@@ -27,127 +33,138 @@ from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, PlannedOperation
 from harness.run.after_heal.new_requests import new_write, reads_of
 from harness.run.after_heal.repeated_load import RepeatedLoad
-from harness.run.faults.operator import inject_part
+from harness.run.faults.operator import inject_child
 from harness.run.reactive.actor import RunParts
 from harness.run.tasks import Future, sleep, spawn
 from harness.support.errors import OperationFailed
 
 FIRST_VALUE = 700_000_000
-"""No planned write has such a value, no write of an ambush, and none after the heal."""
-POLL_NS = 100 * MILLISECOND
-POLLS = 50
-"""A long deadline has about so many tries of a request that is refused at once."""
+"""The probes write values from here on.  The plan, the reactive faults and the recovery checks use other ranges."""
+RETRY_INTERVAL_MIN_NS = 100 * MILLISECOND
+TRIES_PER_DEADLINE = 50
+"""With a long deadline, the retry interval grows so that a refused probe is sent about this many times."""
 TRIES_MIN = 3
-"""A single request can fail by chance, so each gets so many tries even after the deadline."""
+"""The minimum number of tries of a probe, even after the deadline.  A single request can fail by chance."""
 
-Request = Callable[[int], Op | None]
-"""Returns the operation for a node, or None if that node cannot get one."""
+Probe = Callable[[int], Op | None]
+"""Returns the operation to send to a node, or None if there is none for that node."""
 
 
 class AbsentNode:
-    """`others_lifted` waits until the run's other faults are lifted."""
+    """Starts and stops one `failover` fault.  `end_other_faults` returns when the run's other faults are lifted."""
 
-    def __init__(self, fault: Failover, id: str, run: RunParts, others_lifted: Callable[[], Awaitable[None]]) -> None:
-        self._fault, self._id, self._run, self._others_lifted = fault, id, run, others_lifted
+    def __init__(
+        self, fault: Failover, fault_id: str, run: RunParts, end_other_faults: Callable[[], Awaitable[None]]
+    ) -> None:
+        self._fault, self._fault_id, self._run, self._end_other_faults = fault, fault_id, run, end_other_faults
         (self._node,) = fault.nodes
-        self._absence = ""  # the id of the kill, the partition or the pause
+        self._child_fault = ""  # the id of the kill, the partition or the pause
         self._values = count(FIRST_VALUE)
-        self._serving: set[int] = set()  # the nodes that have served the latest request
+        self._serving: set[int] = set()  # the nodes on which the latest probe has succeeded
 
     async def start(self, nemesis: Nemesis) -> Proof:
         if self._fault.by == "partition":
-            others = [node for node in nemesis.nodes if node != self._node]
-            self._absence = await inject_part(nemesis, "partition", groups=[[self._node], others], required=False)
+            groups = [[self._node], [node for node in nemesis.nodes if node != self._node]]
+            self._child_fault = await inject_child(nemesis, "partition", groups=groups, required=False)
         else:
-            self._absence = await inject_part(nemesis, self._fault.by, nodes=[self._node], required=False)
-        return {"bites": 1}
+            self._child_fault = await inject_child(nemesis, self._fault.by, nodes=[self._node], required=False)
+        return {"bites": 1}  # the stored key for the number of hits
 
     async def stop(self, nemesis: Nemesis) -> Proof:
-        await self._others_lifted()
+        """Probe the remaining nodes, and then bring the absent node back.  The first failed probe ends the probing."""
+        await self._end_other_faults()
         backend = self._run.backend
-        deadline_ns = deadline_on(self._run.plan, backend.allowance).total_ns
-        until = backend.now() + deadline_ns
-        load = Evidence(self._run.recorder.history)
-        pause_ns = max(POLL_NS, deadline_ns // POLLS)
-        for number, request in enumerate(self._requests()):
-            if not await self._is_served(number, request, load, until=until, pause_ns=pause_ns):
+        timeout_ns = deadline_on(self._run.plan, backend.allowance).total_ns
+        deadline = backend.now() + timeout_ns
+        evidence = Evidence(self._run.recorder.history)
+        retry_ns = max(RETRY_INTERVAL_MIN_NS, timeout_ns // TRIES_PER_DEADLINE)
+        for number, probe in enumerate(self._probes()):
+            if not await self._probe_until_served(number, probe, evidence, deadline=deadline, retry_ns=retry_ns):
                 break
         else:
-            await self._repeat_load(load, within_ns=deadline_ns, pause_ns=pause_ns)
-        await nemesis.lift(self._absence)
+            await self._repeat_load(evidence, timeout_ns=timeout_ns, retry_ns=retry_ns)
+        await nemesis.lift(self._child_fault)
         return {}
 
-    async def _repeat_load(self, load: Evidence, *, within_ns: int, pause_ns: int) -> None:
+    def _remaining_nodes(self) -> list[int]:
+        """Return the nodes that take clients' requests, without the absent node."""
+        return [node for node in self._run.plan.takers if node != self._node]
+
+    def _probes(self) -> list[Probe]:
+        """Return the reads of all objects, followed by one write for each type."""
         plan = self._run.plan
-        if not (plan.recovery and plan.recovery.repeats_load) or load.crashes:
-            return
-        others = [node for node in plan.takers if node != self._node]
-        repeated = RepeatedLoad(plan, self._run.backend, self._send_again, self._values, others, self._serving)
-        for series in repeated.series_of(load, _writable(plan)):
-            if not await repeated.is_served(series, within_ns=within_ns, pause_ns=pause_ns):
-                break
+        reads: list[Probe] = [partial(_same_on_each_node, read) for entry in plan.objects for read in reads_of(entry)]
+        writes: list[Probe] = [partial(self._new_write, entry) for entry in _first_writable_of_each_type(plan)]
+        return reads + writes
 
-    async def _send_again(self, series: int, node: int, op: Op) -> Answer:
-        return await self._send(series_name(series), node, op)
-
-    def _requests(self) -> list[Request]:
-        plan = self._run.plan
-        reads: list[Request] = [partial(_on_any_node, read) for entry in plan.objects for read in reads_of(entry)]
-        return [*reads, *(partial(self._write, entry) for entry in _written_objects(plan))]
-
-    def _write(self, entry: ObjectEntry, node: int) -> Op | None:
+    def _new_write(self, entry: ObjectEntry, node: int) -> Op | None:
         return new_write(self._run.plan, entry, node, next(self._values))
 
-    async def _is_served(self, number: int, request: Request, load: Evidence, *, until: int, pause_ns: int) -> bool:
-        """Ask all other nodes at once, and again those that have failed.  A request that no node can get is served."""
+    async def _probe_until_served(
+        self, number: int, probe: Probe, evidence: Evidence, *, deadline: int, retry_ns: int
+    ) -> bool:
+        """Send a probe to all remaining nodes at once, and retry it where it fails.  Return whether it was served.
+
+        A probe that has no operation for any node counts as served.
+        """
         backend = self._run.backend
-        waiting = [node for node in self._run.plan.takers if node != self._node]
-        serving = self._serving = set()
+        pending = self._remaining_nodes()
+        self._serving = set()
         for tries in count(1):
-            sent = {node: op for node in waiting if (op := request(node)) is not None}
-            if not sent:
+            ops = {node: op for node in pending if (op := probe(node)) is not None}
+            if not ops:
                 return True
-            answers = {node: self._send(str(number), node, op) for node, op in sent.items()}
-            waiting = [node for node, answer in answers.items() if (await answer).outcome != "ok"]
-            serving.update(sent.keys() - waiting)
-            op = next(iter(sent.values()))
-            if serving and each_must_serve(load, op.type, op.action).isdisjoint(waiting):
+            answers = {node: self._send(str(number), node, op) for node, op in ops.items()}
+            pending = [node for node, answer in answers.items() if (await answer).outcome != "ok"]
+            self._serving.update(ops.keys() - pending)
+            op = next(iter(ops.values()))
+            if self._serving and each_must_serve(evidence, op.type, op.action).isdisjoint(pending):
                 return True
-            if tries >= TRIES_MIN and backend.now() >= until:
+            if tries >= TRIES_MIN and backend.now() >= deadline:
                 break
-            await sleep(backend, pause_ns)
+            await sleep(backend, retry_ns)
         return False
 
-    def _send(self, request: str, node: int, op: Op) -> Future[Answer]:
+    async def _repeat_load(self, evidence: Evidence, *, timeout_ns: int, retry_ns: int) -> None:
+        """Send each action of the load again, if the plan asks for that and no node has crashed."""
+        plan = self._run.plan
+        if not (plan.recovery and plan.recovery.repeats_load) or evidence.crashes:
+            return
+        nodes = self._remaining_nodes()
+        repeated = RepeatedLoad(plan, self._run.backend, self._send_for_series, self._values, nodes, self._serving)
+        for series in repeated.series_of(evidence, _writable_objects(plan)):
+            if not await repeated.is_served(series, within_ns=timeout_ns, pause_ns=retry_ns):
+                break
+
+    async def _send_for_series(self, series: int, node: int, op: Op) -> Answer:
+        return await self._send(series_name(series), node, op)
+
+    def _send(self, probe_name: str, node: int, op: Op) -> Future[Answer]:
+        """Send and record an operation.  The client's name tells the checker which probe it belongs to."""
         clients, now = self._run.clients, self._run.backend.now()
-        client = client_of(self._id, request, node)
+        client = client_of(self._fault_id, probe_name, node)
         operation = PlannedOperation(clients.number(), now, client, node, op.object, op.type, op.action, op.value)
-        answered: Future[Answer] = Future()
 
-        async def send() -> None:
+        async def send() -> Answer:
             try:
-                result = await clients.invoke(operation)
+                return Answer("ok", await clients.invoke(operation))
             except OperationFailed as error:
-                answered.set(Answer(error.outcome))
-            else:
-                answered.set(Answer("ok", result))
+                return Answer(error.outcome)
 
-        spawn(send())
-        return answered
+        return spawn(send())
 
 
-def _on_any_node(read: Op, node: int) -> Op:
+def _same_on_each_node(read: Op, node: int) -> Op:
     return read
 
 
-def _writable(plan: Plan) -> list[ObjectEntry]:
-    """Return the objects of the bundled types that have a write which is possible at any time."""
+def _writable_objects(plan: Plan) -> list[ObjectEntry]:
+    """Return the objects of bundled types that have a write which is possible at any time."""
     return [entry for entry in plan.objects if entry.has_code and not entry.imported and workload_of(entry).example[0]]
 
 
-def _written_objects(plan: Plan) -> list[ObjectEntry]:
-    """Return the first of these objects for each type."""
-    firsts: dict[str, ObjectEntry] = {}
-    for entry in _writable(plan):
-        firsts.setdefault(entry.workload or entry.type, entry)
-    return list(firsts.values())
+def _first_writable_of_each_type(plan: Plan) -> list[ObjectEntry]:
+    first_by_type: dict[str, ObjectEntry] = {}
+    for entry in _writable_objects(plan):
+        first_by_type.setdefault(entry.workload or entry.type, entry)
+    return list(first_by_type.values())

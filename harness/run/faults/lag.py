@@ -1,10 +1,12 @@
-"""Carries out the fault `lag`, and judges whether the node caught up by a snapshot.
+"""Carries out the fault `lag`, and reports whether the lagging node caught up from a snapshot.
 
-No protocol is known here, so the judgement rests on signs.  The backend looks at the files
-(`harness.backends.snapshot_signs`), and counts the bytes that reach the node.  If these are enough for the last value
-of each object, and far too few for all the values that the node has missed, then it was sent no log.
+The nemesis calls `LaggingNode.start`, which kills or isolates one node while the plan sends many writes to the other
+nodes.  `stop` brings the node back.  The harness does not know the subject's protocol, so it looks for two signs that
+the node was sent a snapshot, and not the log of the writes that it missed:
 
-The harness sees the files on `sim` and `local`, and the traffic on `sim` and for adapters.
+- The node's files show it.  The backend checks that on `sim` and `local`: see `harness.backends.snapshot_signs`.
+- The node received enough bytes for the last value of each object, but far too few for all the values that it missed.
+  The backend counts these bytes on `sim`, and for subjects with an adapter.
 
 Cannot see: a snapshot that comes later than CATCH_UP_NS, or one as large as the log that leaves no sign in the files.
 """
@@ -20,66 +22,75 @@ from harness.backends.backend import Backend
 from harness.backends.snapshot_signs import RECEIVED, SNAPSHOT
 from harness.plan.custom import workload_of
 from harness.plan.limits import SECOND
-from harness.run.faults.operator import inject_part
+from harness.run.faults.operator import inject_child
 from harness.run.records.recorder import Recorder
 from harness.run.tasks import sleep
 from harness.support.errors import NotDone
 
 CATCH_UP_NS = 2 * SECOND
-"""The node has so long for its snapshot.  The fault is lifted only then, but hinders nothing meanwhile."""
-SHARE_OF_LOG = 0.5
-"""Compression does not make a log of random strings so small."""
+"""How long the returned node is watched for a snapshot.  The fault ends only then, but blocks nothing meanwhile."""
+SNAPSHOT_SHARE_MAX = 0.5
+"""A node that received less than this share of the missed bytes was not sent the log.
+
+The values are random strings, so compression cannot explain such a small size.
+"""
 
 
 class LaggingNode:
+    """Starts and stops one `lag` fault."""
+
     def __init__(self, fault: Lag, backend: Backend, recorder: Recorder) -> None:
         self._fault, self._backend, self._recorder = fault, backend, recorder
         (self._node,) = fault.nodes
-        self._absence = ""  # the id of the partition or the kill
-        self._first_event = 0
+        self._child_fault = ""  # the id of the partition or the kill
+        self._first_event = 0  # the index in the history from which the node is away
 
     async def start(self, nemesis: Nemesis) -> Proof:
-        # The absence comes first, because the tail of a leader is about to arrive.
+        """Take the node away, and have the backend watch it."""
+        # The node must be away first, because the plan is about to send it writes that it must not be able to commit.
         if self._fault.by == "kill":
-            self._absence = await inject_part(nemesis, "kill", nodes=[self._node])
+            self._child_fault = await inject_child(nemesis, "kill", nodes=[self._node])
         else:
             others = [node for node in nemesis.nodes if node != self._node]
             if not others:
                 raise NotDone("a single node cannot lag")
-            self._absence = await inject_part(nemesis, "partition", groups=[[self._node], others])
+            self._child_fault = await inject_child(nemesis, "partition", groups=[[self._node], others])
         self._first_event = len(self._recorder.history.events)
         await nemesis.apply()
-        return {"bites": 1}
+        return {"bites": 1}  # the stored key for the number of hits
 
     async def stop(self, nemesis: Nemesis) -> Proof:
-        missed = list(self._acknowledged_writes())
-        await nemesis.lift(self._absence)
+        """Bring the node back, let it catch up, and return what was observed."""
+        missed_writes = list(self._acknowledged_writes())
+        await nemesis.lift(self._child_fault)
         await sleep(self._backend, CATCH_UP_NS)
-        seen = await nemesis.undo()
-        sign = seen.get(SNAPSHOT) or _sign_in_bytes(missed, int(seen.get(RECEIVED, 0)))
-        return {**seen, "missed_writes": len(missed), SNAPSHOT: sign}
+        observed = await nemesis.undo()
+        sign = observed.get(SNAPSHOT) or _snapshot_sign_in_traffic(missed_writes, int(observed.get(RECEIVED, 0)))
+        return {**observed, "missed_writes": len(missed_writes), SNAPSHOT: sign}
 
     def _acknowledged_writes(self) -> Iterator[Invoke]:
-        begun: dict[int, Invoke] = {}
+        """Yield the writes that have begun and succeeded since the node went away."""
+        writes: dict[int, Invoke] = {}
         for event in self._recorder.history.events[self._first_event :]:
             if isinstance(event, Invoke) and event.object in self._recorder.objects:
                 if not workload_of(self._recorder.objects[event.object]).is_read(event.action, event.value):
-                    begun[event.op] = event
-            elif isinstance(event, Complete) and event.outcome == "ok" and event.op in begun:
-                yield begun[event.op]
+                    writes[event.op] = event
+            elif isinstance(event, Complete) and event.outcome == "ok" and event.op in writes:
+                yield writes[event.op]
 
 
-def _sign_in_bytes(missed: list[Invoke], received: int) -> str:
-    """Return the sign in words, or ""."""
-    values = [(write.object, _new_value(write)) for write in missed]
+def _snapshot_sign_in_traffic(missed_writes: list[Invoke], received_bytes: int) -> str:
+    """Return a sentence that says why the received bytes indicate a snapshot, or "" if they do not."""
+    values = [(write.object, _written_value(write)) for write in missed_writes]
     sizes = [(name, len(value)) for name, value in values if isinstance(value, str)]
     log_bytes = sum(size for _, size in sizes)
-    state_bytes = sum(dict(sizes).values())
-    if 0 < state_bytes <= received < SHARE_OF_LOG * log_bytes:
-        return f"it received {received:,} bytes, and the values that it missed have {log_bytes:,}"
+    state_bytes = sum(dict(sizes).values())  # only the last value of each object
+    if 0 < state_bytes <= received_bytes < SNAPSHOT_SHARE_MAX * log_bytes:
+        return f"it received {received_bytes:,} bytes, and the values that it missed have {log_bytes:,}"
     return ""
 
 
-def _new_value(write: Invoke) -> object:
+def _written_value(write: Invoke) -> object:
+    """Return the value that a write stores.  A compare-and-set has the pair [expected, new]."""
     is_pair = write.action == "cas" and isinstance(write.value, list)
     return write.value[-1] if is_pair else write.value

@@ -1,18 +1,25 @@
-"""Changes the members of a running cluster as a careful operator would, by the adapter's two methods.
+"""Carries out the fault `member`: removes a node from the running cluster, and later adds it again.
 
-    remove_member, until it is confirmed -> the fault lasts -> stop, wipe -> add_member, likewise -> start, until ready
+The nemesis calls `start` and `stop` of `MemberChange`.  They use two methods of the subject's adapter:
 
-Other faults go on meanwhile, so a request can fail or have an unknown outcome.  These rules keep a correct system
-correct:
+    start   call `remove_member` until a node confirms it
+    stop    stop the node and wipe its disk, call `add_member` until it is confirmed, start the node until it is ready
 
-- A disk is wiped only after a confirmed removal.  A joiner may have voted before it ends.
-- Only a minority is out at a time.  A further change waits, because an added node votes before it runs.
-- An unanswered request may still be on its way, and could undo the next change.  So its node must answer another one.
-- The node is excused from the first request until it is ready again.  A joiner that ends meanwhile is started again.
-  A wiped one is first replaced anew: it may have stored its old identity, as told by a peer that was cut off.
+The fault's field `back` can also keep the disk, or leave the node out for good.  From the first request until it is
+ready again, the node is *excused*: an event in the history tells the checkers not to expect anything of it.
 
-After the heal, each step has a limited time.  If a request stays unconfirmed, the members are not known, and neither is
-the verdict.  A joiner that is not ready by then loses its excuse, and the checkers judge it.
+Other faults go on meanwhile, so a request can fail or have an unknown outcome.  A careless operator could then break a
+correct system, so these rules hold:
+
+- A disk is wiped only after a confirmed removal.  Even a node that crashed while joining may have voted already.
+- Only a minority is out at a time.  A further change waits, because an added node counts in quorums before it runs.
+- An unanswered request may still be in flight, and could undo the next change.  So the node that it went to must first
+  answer another request.
+- A node that crashes while joining is started again.  If it was wiped, it is first removed, wiped and added once more,
+  because it may have stored its old identity, learned from a peer that was partitioned away.
+
+After the *heal*, when all faults are told to end, each step has a timeout.  If a request stays unconfirmed, the members
+are unknown, and so is the verdict.  A node that is not ready in time is no longer excused, and the checkers judge it.
 """
 
 from __future__ import annotations
@@ -38,188 +45,215 @@ from harness.run.tasks import Future, sleep
 from harness.subjects.adapter.adapter import ADD_MEMBER, READY, REMOVE_MEMBER
 from harness.support.errors import NotDone
 
-RETRY_NS = 100 * MILLISECOND
-RESTART_NS = 500 * MILLISECOND
-UNANSWERED_NS = SECOND
-"""An error after this time is taken for a timeout, whose request may still arrive."""
+RETRY_INTERVAL_NS = 100 * MILLISECOND
+RESTART_DELAY_NS = 500 * MILLISECOND
+"""The pause before a node that crashed while joining is started again."""
+UNANSWERED_AFTER_NS = SECOND
+"""An unknown outcome that takes this long counts as a timeout, so its request may still be in flight."""
 
 
 class RunState(Protocol):
-    """What a change of members needs of `nemesis.Faults`, which all faults of a run share."""
+    """The part of `nemesis.Faults` that this module uses.  All faults of a run share it."""
 
     plan: Plan
     backend: Backend
     recorder: Recorder
     healed_at: int | None
     removed: set[int]
+    """The nodes that are currently not members."""
 
 
-class NodeSwitch(Protocol):
-    """What a change of members needs of its `nemesis.Injection`: `apply` stops the node, and `undo` starts it."""
+class NodeControl(Protocol):
+    """The part of `nemesis.Injection` that this module uses."""
 
     planned: PlannedFault
 
     @property
     def random(self) -> Random: ...
 
-    async def apply(self, fault: Member) -> Proof: ...
+    async def apply(self, fault: Member) -> Proof:
+        """Stop the node, and wipe its disk if the fault says so."""
 
-    async def undo(self, fault: Member) -> Proof: ...
+    async def undo(self, fault: Member) -> Proof:
+        """Start the node, so that it joins `fault.members`."""
 
 
-async def wait_for_turn(faults: RunState, node: int | None = None) -> None:
-    """Wait until `node` is a member and one more node may be out, or until the heal."""
-    count = faults.plan.electable
-    while faults.healed_at is None:
-        out = [other for other in range(count) if other in faults.recorder.excused]
-        if node not in out and len(out) < (count - 1) // 2:
+async def wait_until_removable(run: RunState, node: int | None = None) -> None:
+    """Wait until `node` is a member and a majority would remain without one more node, or until the heal."""
+    voters = run.plan.electable
+    while run.healed_at is None:
+        absent = [voter for voter in range(voters) if voter in run.recorder.excused]
+        if node not in absent and len(absent) < (voters - 1) // 2:
             return
-        await sleep(faults.backend, RETRY_NS)
+        await sleep(run.backend, RETRY_INTERVAL_NS)
 
 
 class MemberChange:
-    """One fault `member`, from its first request until its node is back."""
+    """One `member` fault, from its first request until its node is back."""
 
-    def __init__(self, fault: Member, injection: NodeSwitch, faults: RunState) -> None:
-        self._fault, self._injection, self._faults = fault, injection, faults
-        self._backend, self._recorder = faults.backend, faults.recorder
+    def __init__(self, fault: Member, injection: NodeControl, run: RunState) -> None:
+        self._fault, self._injection, self._run = fault, injection, run
+        self._backend, self._recorder = run.backend, run.recorder
         (self._node,) = fault.nodes
-        self._nodes = range(faults.plan.electable)
-        self._next = injection.random.choice(self._nodes)
-        self._unanswered: set[int] = set()
-        self._counts = {"requests": 0, "unknown": 0}
-        self._error = "no member could be asked"
+        self._voters = range(run.plan.electable)
+        self._next_to_ask = injection.random.choice(self._voters)
+        self._unanswered: set[int] = set()  # the nodes at which a request may still arrive
+        self._counts = {"requests": 0, "unknown": 0}  # all requests, and those with an unknown outcome
+        self._last_error = "no member could be asked"
 
     async def start(self, _: object) -> Proof:
-        await wait_for_turn(self._faults, self._node)
-        if self._faults.healed_at is not None:
+        """Remove the node from the members.  Raises NotDone if the cluster does not confirm that."""
+        await wait_until_removable(self._run, self._node)
+        if self._run.healed_at is not None:
             raise NotDone("it waited until the heal for other nodes to be members again")
-        self._tell(EXCUSED, "it is being removed from the members")
-        refused_at, is_over = self._backend.now() + self._faults.plan.deadline.total_ns, self._limit()
+        self._record(EXCUSED, "it is being removed from the members")
+        refusal_deadline = self._backend.now() + self._run.plan.deadline.total_ns
+        has_timed_out = self._start_timeout()
 
-        def gives_up() -> bool:
-            is_late = self._faults.healed_at is not None or self._backend.now() >= refused_at
-            return is_over() if self._counts["unknown"] else is_late
+        def should_give_up() -> bool:
+            if self._counts["unknown"]:  # the node may have been removed, so keep trying beyond the heal
+                return has_timed_out()
+            return self._run.healed_at is not None or self._backend.now() >= refusal_deadline
 
-        if await self._request(REMOVE_MEMBER, gives_up):
-            self._faults.removed.add(self._node)
-            return {"bites": 1}
+        if await self._request_until_confirmed(REMOVE_MEMBER, should_give_up):
+            self._run.removed.add(self._node)
+            return {"bites": 1}  # the stored key for the number of hits
         if self._counts["unknown"]:
-            raise self._unconfirmed(REMOVE_MEMBER)
-        self._tell(EXPECTED, "it has stayed a member")
-        raise NotDone(f"{REMOVE_MEMBER} was refused: {self._error}", {**self._counts})
+            raise self._unconfirmed_error(REMOVE_MEMBER)
+        self._record(EXPECTED, "it has stayed a member")
+        raise NotDone(f"{REMOVE_MEMBER} was refused: {self._last_error}", {**self._counts})
 
     async def stop(self, _: object) -> Proof:
+        """Add the node again, and wait until it is ready."""
         if self._fault.back == "never":
             return {**self._counts}
-        await self._add()
-        starts = await self._join()
+        await self._stop_and_add()
+        starts = await self._start_until_ready()
         return {**self._counts, "starts": starts}
 
-    async def _add(self) -> None:
+    async def _stop_and_add(self) -> None:
+        """Stop the removed node, and have the cluster add it as a member."""
         await self._injection.apply(self._fault)
-        await self._settle(REMOVE_MEMBER)
-        if not await self._request(ADD_MEMBER, self._limit()):
-            await self._start_node()  # the others may need its vote
-            raise self._unconfirmed(ADD_MEMBER)
-        self._faults.removed.discard(self._node)
+        await self._retry_unanswered(REMOVE_MEMBER)
+        if not await self._request_until_confirmed(ADD_MEMBER, self._start_timeout()):
+            await self._start_node()  # the node may have been added, and then the other nodes need its vote
+            raise self._unconfirmed_error(ADD_MEMBER)
+        self._run.removed.discard(self._node)
 
-    async def _request(self, method: str, gives_up: Callable[[], bool]) -> bool:
-        """Ask the members in turn until one confirms.  The node itself is asked, too: it may be the leader."""
-        while not gives_up():
-            if self._next not in self._faults.removed and await self._send(self._next, method):
+    async def _request_until_confirmed(self, method: str, should_give_up: Callable[[], bool]) -> bool:
+        """Ask the members in turn, and return whether one has confirmed.
+
+        The node that is being removed is asked too, because it may be the leader.
+        """
+        while not should_give_up():
+            if self._next_to_ask not in self._run.removed and await self._request(self._next_to_ask, method):
                 return True
-            self._next = (self._next + 1) % len(self._nodes)
-            await sleep(self._backend, RETRY_NS)
+            self._next_to_ask = (self._next_to_ask + 1) % len(self._voters)
+            await sleep(self._backend, RETRY_INTERVAL_NS)
         return False
 
-    async def _settle(self, method: str) -> None:
-        """Repeat a confirmed request on each node that has left it unanswered."""
-        is_over = self._limit()
-        while (nodes := sorted(self._unanswered - self._faults.removed)) and not is_over():
+    async def _retry_unanswered(self, method: str) -> None:
+        """Retry a confirmed request on each member that has left it unanswered, until none can still be in flight."""
+        has_timed_out = self._start_timeout()
+        while (nodes := sorted(self._unanswered - self._run.removed)) and not has_timed_out():
             for node in nodes:
-                await self._send(node, method)
-            await sleep(self._backend, RETRY_NS)
+                await self._request(node, method)
+            await sleep(self._backend, RETRY_INTERVAL_NS)
         self._unanswered.clear()
 
-    async def _send(self, node: int, method: str) -> bool:
-        begun = self._backend.now()
-        answer = await self._ask(node, Op("", "", method, self._node, void=True))
+    async def _request(self, node: int, method: str) -> bool:
+        """Ask `node` once to add or remove the fault's node.  Return whether it has confirmed."""
+        sent_at = self._backend.now()
+        answer = await self._invoke(node, Op("", "", method, self._node, void=True))
+        is_unknown = answer.outcome == "info"
         self._counts["requests"] += 1
-        self._counts["unknown"] += answer.outcome == "info"
-        self._error = answer.error or self._error
-        waited_ns = min(UNANSWERED_NS, self._faults.plan.operation_timeout_ns)
-        is_unanswered = answer.outcome == "info" and self._backend.now() - begun >= waited_ns
-        if is_unanswered:
+        if is_unknown:
+            self._counts["unknown"] += 1
+        self._last_error = answer.error or self._last_error
+        unanswered_after_ns = min(UNANSWERED_AFTER_NS, self._run.plan.operation_timeout_ns)
+        if is_unknown and self._backend.now() - sent_at >= unanswered_after_ns:
             self._unanswered.add(node)
         else:
             self._unanswered.discard(node)
         return answer.outcome == "ok"
 
-    async def _join(self) -> int:
-        """Start the node until it is ready.  Return the number of starts."""
-        is_over, starts = self._limit(), 0
+    async def _start_until_ready(self) -> int:
+        """Start the node, and again after each crash, until it is ready or time is up.  Return the number of starts."""
+        has_timed_out = self._start_timeout()
+        starts = 0
         while True:
-            starts, since = starts + 1, len(self._recorder.history.events)
-            if is_last := is_over():
-                self._tell(EXPECTED, "it is a member again")
+            starts += 1
+            first_event = len(self._recorder.history.events)
+            if has_timed_out():  # the last start is not excused, so the checkers report a further crash
+                self._record(EXPECTED, "it is a member again")
+                await self._start_node()
+                return starts
             await self._start_node()
-            if is_last:
+            while not (self._has_died_since(first_event) or has_timed_out() or await self._is_ready()):
+                await sleep(self._backend, RETRY_INTERVAL_NS)
+            if not self._has_died_since(first_event):
+                await self._retry_unanswered(ADD_MEMBER)
+            if not self._has_died_since(first_event):  # it may have died during the retries
+                self._record(EXPECTED, "it is a member again")
                 return starts
-            while not (self._has_ended(since) or is_over() or await self._is_ready()):
-                await sleep(self._backend, RETRY_NS)
-            if not self._has_ended(since):
-                await self._settle(ADD_MEMBER)
-            if not self._has_ended(since):
-                self._tell(EXPECTED, "it is a member again")
-                return starts
-            await sleep(self._backend, RESTART_NS)
-            await (self._replace() if self._fault.back == "wiped" else self._injection.apply(self._fault))
+            await sleep(self._backend, RESTART_DELAY_NS)
+            if self._fault.back == "wiped":
+                await self._remove_and_add_again()
+            else:
+                await self._injection.apply(self._fault)
 
-    async def _replace(self) -> None:
-        await self._settle(ADD_MEMBER)
-        if not await self._request(REMOVE_MEMBER, self._limit()):
-            raise self._unconfirmed(REMOVE_MEMBER)
-        self._faults.removed.add(self._node)
-        await self._add()
+    async def _remove_and_add_again(self) -> None:
+        await self._retry_unanswered(ADD_MEMBER)
+        if not await self._request_until_confirmed(REMOVE_MEMBER, self._start_timeout()):
+            raise self._unconfirmed_error(REMOVE_MEMBER)
+        self._run.removed.add(self._node)
+        await self._stop_and_add()
 
     async def _start_node(self) -> None:
-        members = tuple(node for node in self._nodes if node == self._node or node not in self._faults.removed)
+        members = tuple(node for node in self._voters if node == self._node or node not in self._run.removed)
         await self._injection.undo(replace(self._fault, members=members))
 
     async def _is_ready(self) -> bool:
-        answer = await self._ask(self._node, Op("", "", READY))
+        answer = await self._invoke(self._node, Op("", "", READY))
         return answer.outcome == "ok" and answer.value is not False
 
-    def _has_ended(self, since: int) -> bool:
-        """Whether the joiner has crashed, or another fault has killed it and started it again."""
-        events = self._recorder.history.events[since:]
+    def _has_died_since(self, first_event: int) -> bool:
+        """Return whether the node has crashed since this event, or another fault has killed and restarted it."""
+        events = self._recorder.history.events[first_event:]
         names = [event.name for event in events if type(event) is NodeEvent and event.node == self._node]
         return "crashed" in names or names.count("started") > 1
 
-    async def _ask(self, node: int, op: Op) -> Answer:
+    async def _invoke(self, node: int, op: Op) -> Answer:
+        """Send one request with the plan's timeout.  The history does not record it."""
         done: Future[dict[int, Answer]] = Future()
         Survey(
             self._backend,
             [node],
             replace(op, client="nemesis/member"),
-            timeout_ns=self._faults.plan.operation_timeout_ns,
+            timeout_ns=self._run.plan.operation_timeout_ns,
             started=lambda _: None,
             answered=lambda *_: None,
             done=done.set,
         )
         return (await done)[node]
 
-    def _limit(self) -> Callable[[], bool]:
-        """Return a test for the end of a step that begins now.  Its time counts only after the heal."""
-        begun, faults = self._backend.now(), self._faults
-        limit_ns = DEADLINE_GRACE * faults.plan.deadline.total_ns
-        return lambda: faults.healed_at is not None and self._backend.now() >= max(begun, faults.healed_at) + limit_ns
+    def _start_timeout(self) -> Callable[[], bool]:
+        """Start the timeout of a step, and return a function that checks it.  Only time after the heal counts."""
+        started_at = self._backend.now()
+        timeout_ns = DEADLINE_GRACE * self._run.plan.deadline.total_ns
 
-    def _unconfirmed(self, method: str) -> NotDone:
-        problem = f"{method} of node {self._node} was not confirmed, even after the heal: {self._error}"
+        def has_timed_out() -> bool:
+            healed_at = self._run.healed_at
+            return healed_at is not None and self._backend.now() >= max(started_at, healed_at) + timeout_ns
+
+        return has_timed_out
+
+    def _unconfirmed_error(self, method: str) -> NotDone:
+        """Return the error for a request that was never confirmed.  Its key "fault_lost" makes the verdict unknown."""
+        problem = f"{method} of node {self._node} was not confirmed, even after the heal: {self._last_error}"
         return NotDone(problem, {**self._counts, "fault_lost": problem})
 
-    def _tell(self, name: str, why: str) -> None:
+    def _record(self, event_name: str, reason: str) -> None:
+        """Tell the checkers that the node is now EXCUSED, or EXPECTED to work again."""
         now = self._backend.now()
-        self._recorder.node(self._node, name, now, now, 0, {"fault": self._injection.planned.id, "why": why})
+        self._recorder.node(self._node, event_name, now, now, 0, {"fault": self._injection.planned.id, "why": reason})

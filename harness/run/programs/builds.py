@@ -1,4 +1,8 @@
-"""The hash of a program's file, and the version that the file or its package states."""
+"""Identifies the build of a program: the hash of its files, and the version that the file or its package states.
+
+`record` stores both in each run's history, so that a replay can warn if it runs another build.  The program is never
+started to ask for its version.  A sweep makes thousands of runs, so both results are cached by the file's `FileStamp`.
+"""
 
 from __future__ import annotations
 
@@ -15,93 +19,100 @@ from pathlib import Path
 from typing import NamedTuple
 
 FILES_MAX = 5000
-"""So many files of a directory are looked at."""
+"""The maximum number of files that are examined in one directory tree."""
 SKIPPED_DIRECTORIES = {"__pycache__", "node_modules", "venv", "site-packages"}
-_VERSION_IN_NAME = re.compile(r"-(\d[\w.+-]*)(?=\.jar$)")
-_GO_MODULE = re.compile(rb"\xe6path\t[^\n]{1,300}\nmod\t[^\t\n]{1,300}\t(v\d[\w.+-]{1,80})\t")
+"""The names of directories that have caches or installed packages, and not a project's own sources."""
+_VERSION_IN_JAR_NAME = re.compile(r"-(\d[\w.+-]*)(?=\.jar$)")
+_GO_BUILD_INFO = re.compile(rb"\xe6path\t[^\n]{1,300}\nmod\t[^\t\n]{1,300}\t(v\d[\w.+-]{1,80})\t")
 """The build information that Go's linker writes.  A program that was built from a checkout may have no version."""
 _MANIFEST_BYTES_MAX = 1 << 20
 
 
-class Stamp(NamedTuple):
-    """It changes with the file's content.  The time of the last change of state cannot be set back."""
+class FileStamp(NamedTuple):
+    """A cache key that changes whenever the file's content does."""
 
     file: Path
     inode: int
     size: int
     changed_ns: int
+    """The ctime.  Unlike the mtime, a program cannot set it back."""
 
 
-def stamp_of(file: Path) -> Stamp:
-    """Raises OSError."""
+def stamp_of(file: Path) -> FileStamp:
+    """Return the file's current stamp.  Raises OSError."""
     status = file.stat()
-    return Stamp(file, status.st_ino, status.st_size, status.st_ctime_ns)
+    return FileStamp(file, status.st_ino, status.st_size, status.st_ctime_ns)
 
 
 def sha256_of(*files: Path) -> str:
-    """Return the hash of one file, or one of the hashes of several that does not depend on where they lie."""
-    hashes = sorted(_sha256(stamp_of(file)) for file in files)
+    """Return the hash of one file, or a combined hash of several that does not depend on their paths or order."""
+    hashes = sorted(_cached_sha256(stamp_of(file)) for file in files)
     return hashes[0] if len(hashes) == 1 else hashlib.sha256(" ".join(hashes).encode()).hexdigest()
 
 
 @lru_cache(maxsize=4 * FILES_MAX)
-def _sha256(stamp: Stamp) -> str:
+def _cached_sha256(stamp: FileStamp) -> str:
     with stamp.file.open("rb") as stream:
         return hashlib.file_digest(stream, "sha256").hexdigest()
 
 
 def files_below(directory: Path, suffixes: Iterable[str] = ("",)) -> list[Path]:
-    """Return the first files with one of these endings, without hidden directories, caches and installed packages."""
+    """Return the files in a directory tree whose names end with one of `suffixes`.
+
+    Only the first FILES_MAX files are examined.  Hidden directories and SKIPPED_DIRECTORIES are not entered.
+    """
     endings = tuple(suffixes)
     return [file for file in islice(_walk(directory), FILES_MAX) if file.name.endswith(endings) and file.is_file()]
 
 
 def _walk(directory: Path) -> Iterator[Path]:
     for parent, directories, names in os.walk(directory):
-        directories[:] = sorted(
-            name for name in directories if not name.startswith(".") and name not in SKIPPED_DIRECTORIES
-        )
+        to_enter = [name for name in directories if not name.startswith(".") and name not in SKIPPED_DIRECTORIES]
+        directories[:] = sorted(to_enter)  # in place, which tells os.walk where to go
         yield from (Path(parent, name) for name in sorted(names))
 
 
-def name_of(file: Path) -> str:
-    """Return what all builds are called: "jgroups.jar" for jgroups-5.4.11.Final.jar."""
-    return _VERSION_IN_NAME.sub("", file.name)
+def name_without_version(file: Path) -> str:
+    """Return the name that all builds of a program share, such as "jgroups.jar" for jgroups-5.4.11.Final.jar."""
+    return _VERSION_IN_JAR_NAME.sub("", file.name)
 
 
 def version_of(file: Path) -> str:
-    """Return the version, or "" if only the program itself could tell it.  Raises OSError."""
-    return _version(stamp_of(file))
+    """Return the program's version, or "" if only running it could tell.  Raises OSError."""
+    return _cached_version(stamp_of(file))
 
 
 @lru_cache(maxsize=FILES_MAX)
-def _version(stamp: Stamp) -> str:
-    real = stamp.file.resolve()
-    if in_name := _VERSION_IN_NAME.search(real.name):
-        return in_name[1]
-    for read in (_of_jar, _of_java, _of_conda_package, _of_go_program):
+def _cached_version(stamp: FileStamp) -> str:
+    file = stamp.file.resolve()
+    if match := _VERSION_IN_JAR_NAME.search(file.name):
+        return match[1]
+    for read_version in (_jar_version, _java_version, _conda_version, _go_version):
         with suppress(OSError, ValueError, KeyError, zipfile.BadZipFile):
-            if version := read(real):
+            if version := read_version(file):
                 return version
     return ""
 
 
-def _of_jar(file: Path) -> str:
+def _jar_version(file: Path) -> str:
+    """Return the version in a jar's manifest, or ""."""
     if file.suffix != ".jar":
         return ""
     with zipfile.ZipFile(file) as jar, jar.open("META-INF/MANIFEST.MF") as manifest:
-        found = re.search(rb"^(?:Implementation|Bundle)-Version: ([\w.+-]+)", manifest.read(_MANIFEST_BYTES_MAX), re.M)
-    return found[1].decode() if found else ""
+        match = re.search(rb"^(?:Implementation|Bundle)-Version: ([\w.+-]+)", manifest.read(_MANIFEST_BYTES_MAX), re.M)
+    return match[1].decode() if match else ""
 
 
-def _of_java(file: Path) -> str:
+def _java_version(file: Path) -> str:
+    """Return the version of bin/java from the file `release` of its JDK, or ""."""
     if file.name != "java":
         return ""
-    found = re.search(r'^JAVA_VERSION="([\w.+-]+)"', (file.parent.parent / "release").read_text("utf-8"), re.M)
-    return found[1] if found else ""
+    match = re.search(r'^JAVA_VERSION="([\w.+-]+)"', (file.parent.parent / "release").read_text("utf-8"), re.M)
+    return match[1] if match else ""
 
 
-def _of_conda_package(file: Path) -> str:
+def _conda_version(file: Path) -> str:
+    """Return the version of the conda package that has the program's name, or ""."""
     for record in (file.parent.parent / "conda-meta").glob("*-*-*.json"):
         package, version, _build = record.name.rsplit("-", 2)
         if package == file.name:
@@ -109,8 +120,9 @@ def _of_conda_package(file: Path) -> str:
     return ""
 
 
-def _of_go_program(file: Path) -> str:
+def _go_version(file: Path) -> str:
+    """Return the version of the main module of a Go program, or ""."""
     with file.open("rb") as stream, mmap.mmap(stream.fileno(), 0, access=mmap.ACCESS_READ) as content:
-        at = content.find(b"\xe6path\t")
-        found = _GO_MODULE.match(content[at : at + 1000]) if at >= 0 else None
-    return found[1].decode() if found else ""
+        offset = content.find(b"\xe6path\t")
+        match = _GO_BUILD_INFO.match(content[offset : offset + 1000]) if offset >= 0 else None
+    return match[1].decode() if match else ""

@@ -1,15 +1,21 @@
-"""Carries out the reactive faults.  Each kind has an actor, which listens to the nodes' steps and starts other faults.
+"""Carries out the reactive faults, which watch the nodes and decide during the run what to do next.
 
-An actor calls `listen` and `strike` of its `ReactiveNemesis`, and draws only from the plan.  So its run replays.
-`harness.shrink.frozen` turns what it did into ordinary steps of a plan, which shrink as any others.
+Reactive faults run only in the simulator, which sees each *step* of a node: a message that it sends or receives, or a
+call on a file.  Each kind has an *actor*, which listens to these steps and starts ordinary faults, such as kills and
+partitions, as its *child faults*.  The nemesis looks up the actor in ACTORS, and calls its `start` and `stop`.
 
-    ambush/         faults that follow the nodes' messages, such as a partition at a new leader's first answer
-    crash_points/   crashes in the middle of a node's work on files
-    scenes/         short faults, each soon after an event such as a write or a restart
-    real_load.py    the requests that an ambush and scenes send
+    ambush/                faults that follow the nodes' messages, such as a partition at a new leader's first answer
+    crash_points/          crashes in the middle of a node's work on files
+    scenes/                short faults, each soon after an event such as a write or a restart
+    actor.py               the protocols between an actor and the nemesis
+    workload_requests.py   the requests that an ambush and scenes take from the workload
 
-An ambush and scenes have a script in the plan.  The shrinker shortens that script before it turns the run into fixed
-steps.  A part of a script waits for its leader, while a fixed time would miss an election that has moved.
+An actor's randomness comes only from the plan, so its run can be replayed.  `harness.shrink.frozen` can also replace
+the reactive fault by the ordinary faults and operations that it started, which then shrink like any others.
+
+An ambush and scenes follow a *script* in the plan, such as "partition the next leader at its first answer".  The
+shrinker shortens that script first.  An entry of a script still waits for its leader when an earlier entry is deleted,
+while a fault at a fixed time would miss an election that has moved.
 """
 
 from __future__ import annotations
@@ -31,4 +37,4 @@ ACTORS: dict[type[ReactiveFault], Callable[[Any, ReactiveNemesis, RunParts], Act
     CrashPoints: Crasher,
     Scenes: SceneRunner,
 }
-"""For each kind of fault, what makes its actor from the fault, its nemesis, and the parts of the run."""
+"""The class of the actor for each kind of reactive fault."""

@@ -1,7 +1,10 @@
-"""What the actor of a reactive fault and the nemesis need of each other.
+"""The protocols between the nemesis and the actor of a reactive fault.
 
-`harness.run.faults.nemesis` imports the actors, so they must not import it.  Its classes `Injection` and `Faults` fit
-the protocols here, and mypy checks that where an actor is made.
+A reactive fault decides during the run what to do.  Its *actor* listens to the nodes' *steps*, such as sending a
+message, and has the nemesis start ordinary faults, such as a kill.  These are its *child faults*.
+
+`harness.run.faults.nemesis` imports the actors, so they cannot import it.  They use the protocols here instead.
+`Injection` and `Faults` of that module implement them, which mypy checks where an actor is created.
 """
 
 from __future__ import annotations
@@ -21,11 +24,11 @@ from harness.run.records.recorder import Recorder
 from harness.run.tasks import Future
 
 SCENE_KEY = "scene"
-"""The key under which the event that tells a scene has its number."""
+"""The key of the evidence that holds a scene's number, in the fault event that describes the scene."""
 
 
 class RunParts(Protocol):
-    """What all faults of a run share."""
+    """The objects that all faults of a run share."""
 
     plan: Plan
     backend: Backend
@@ -33,18 +36,18 @@ class RunParts(Protocol):
     clients: Clients
 
     def end_load(self) -> None:
-        """Go on to the heal now, before the plan's time for the load is over."""
+        """End the load before its planned time, so that the run goes on to lift all faults."""
 
 
-class Strike(Protocol):
+class ChildFault(Protocol):
     """An ordinary fault that an actor has started."""
 
     planned: PlannedFault
     started: Future[str | None]
-    """Comes when the fault is in force, or with the reason why it cannot be."""
+    """Resolves to None when the fault is in force, or to the reason why it was skipped."""
 
     def end(self) -> Future[int]:
-        """End the fault, if it has not ended.  Return the number of its effects."""
+        """End the fault, unless it has ended already.  The result resolves to the number of its observed effects."""
 
 
 class ReactiveNemesis(Protocol):
@@ -55,19 +58,22 @@ class ReactiveNemesis(Protocol):
 
     @property
     def random(self) -> Random:
-        """The fault's own stream, which comes from the plan's seed."""
+        """The fault's own random stream, derived from the plan's seed."""
 
     def listen(self, actions: Collection[Action], listener: Listener) -> None:
-        """Show the nodes' steps with these actions to `listener`, until the reactive fault ends."""
+        """Call `listener` whenever a node performs one of these actions, until the reactive fault ends."""
 
-    def strike(
-        self, fault: BaseFault, what: str, *, duration_ns: int | None = None, step: Step | None = None
-    ) -> Strike:
-        """Put an ordinary fault in force at once.  It ends with the reactive fault at the latest."""
+    def start_child(
+        self, fault: BaseFault, description: str, *, duration_ns: int | None = None, step: Step | None = None
+    ) -> ChildFault:
+        """Start an ordinary fault at once.  It ends with the reactive fault at the latest.
+
+        A listener passes the `step` that it is called for, so that a replay starts the fault at that step.
+        """
 
 
 class Actor(Protocol):
-    """Has the two methods of `faults.fault.Fault`.  The faults that it has started are lifted after `stop`."""
+    """Starts and stops a reactive fault, like a `faults.fault.Fault`.  Its child faults are lifted after `stop`."""
 
     async def start(self, nemesis: ReactiveNemesis) -> Proof: ...
     async def stop(self, nemesis: ReactiveNemesis) -> Proof: ...

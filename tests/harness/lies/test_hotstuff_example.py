@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from harness.fit.fit import RunTarget
-from harness.run.reactive.ambush.rounds import Rounds
+from harness.run.reactive.ambush.proposals import ProposalTracker
 from harness.subjects.subject import read_subject
 from tests.harness.lies.subjects import plan_of, run
 
@@ -37,13 +37,13 @@ def test_rounds_that_are_broken_off_in_a_row_show_a_commit_across_a_gap():
 
 
 def test_the_time_outs_after_a_scene_are_not_taken_for_proposals(monkeypatch):
-    guesses, steps = [], Rounds.steps
+    guesses, steps = [], ProposalTracker.phases
 
     def noted_steps(rounds):
         guesses.append(steps(rounds))
         return guesses[-1]
 
-    monkeypatch.setattr(Rounds, "steps", noted_steps)
+    monkeypatch.setattr(ProposalTracker, "phases", noted_steps)
     where = RunTarget(subject=read_subject(HOTSTUFF))
     run(plan_of("swarm-coups", where), where)
     assert len(guesses) > 3 and all(guess == ["proposal", "vote"] for guess in guesses)

@@ -1,4 +1,15 @@
-"""Times the faults of an ambush, and starts them.  It leaves out those that the subject or a role need not tolerate."""
+"""Schedules the actions of an ambush, and starts its faults.
+
+An ambush is a fault that reacts to the nodes' messages with partitions, pauses, restarts and old messages.  Its runners
+decide what to do, and do it through one shared `FaultClock`.  The clock keeps three rules for them:
+
+- Each fault starts at a nanosecond of its own.  So the order stays the same when the shrinker replaces the ambush by
+  faults at fixed times.
+- A fault is left out if the subject, or the role of its node, need not tolerate it.
+- No action runs after the ambush has stopped or the load has ended.
+
+Durations are in *rounds*.  One round is about the subject's election timeout.
+"""
 
 from __future__ import annotations
 
@@ -17,126 +28,158 @@ from faults.roles import POWER_LOSS, exposed
 from faults.words import node_words
 from harness.backends.steps import Step
 from harness.plan.limits import MILLISECOND
-from harness.run.reactive.actor import ReactiveNemesis, RunParts, Strike
+from harness.run.reactive.actor import ChildFault, ReactiveNemesis, RunParts
+from harness.run.tasks import Future
 
 Link = tuple[int, int]
-MOMENT_NS = 1
-"""The length of a fault that ends at once."""
-GAP_NS_MAX = 300
+"""A directed link: the sender and the receiver."""
+DURATION_NS_MIN = 1
+"""The duration of a fault that ends at once."""
+GAP_NS_MIN, GAP_NS_MAX = 2 * DURATION_NS_MIN, 300
+"""The gap between two actions.  A fault of the minimum duration ends within it."""
 
 
 def links_between(groups: Sequence[Sequence[int]]) -> list[Link]:
-    return [(source, target) for one, other in permutations(groups, 2) for source in one for target in other]
+    """Return all links, in both directions, whose ends are in different groups."""
+    return [
+        (source, target) for sources, targets in permutations(groups, 2) for source in sources for target in targets
+    ]
 
 
 class FaultClock:
-    """`cut` has the links of the present partition, and `paused` the node that is paused with it."""
+    """The timers and the faults of one ambush."""
 
     def __init__(self, ambush: Ambush, nemesis: ReactiveNemesis, run: RunParts) -> None:
         self.plan, self.clients, self.listen = run.plan, run.clients, nemesis.listen
         self.round_ns = ambush.round_ns
         self.now = run.backend.now
-        self.is_over = False
-        self.cut: set[Link] = set()
-        self.paused: int | None = None
-        self._means = ambush.means
+        self.is_stopped = False
+        self.blocked_links: set[Link] = set()
+        """The links that the latest `repartition` blocks."""
+        self.paused_node: int | None = None
+        """The node that the latest `repartition` pauses."""
+        self._capabilities = ambush.means
         self._nemesis, self._backend = nemesis, run.backend
-        self._in_force: list[Strike] = []
-        self._acted_at = 0
+        self._partition_faults: list[ChildFault] = []  # the faults of the latest `repartition`
+        self._last_action_at = 0
 
-    def soon(self, act: Callable[..., object], *arguments: Any) -> None:
-        """Acts keep their order, and are so far apart that a fault of MOMENT_NS ends between two of them.
+    # Timers
 
-        With equal gaps, an act would often fall on the nanosecond in which an earlier request arrives.  These two
-        might then change places in a frozen plan.
+    def call_soon(self, action: Callable[..., object], *arguments: Any) -> None:
+        """Call `action` a few nanoseconds after the last action that was scheduled in this way.
+
+        The gaps are random.  With equal gaps, an action would often fall on the nanosecond in which an earlier request
+        arrives, and the two might change places in a plan with fixed times.
         """
-        gap_ns = self._nemesis.random.randint(2 * MOMENT_NS, GAP_NS_MAX)
-        self._acted_at = max(self._acted_at, self.now()) + gap_ns
-        self._at(self._acted_at, act, arguments)
+        gap_ns = self._nemesis.random.randint(GAP_NS_MIN, GAP_NS_MAX)
+        self._last_action_at = max(self._last_action_at, self.now()) + gap_ns
+        self._call_at(self._last_action_at, action, arguments)
 
-    def later(self, rounds: float, act: Callable[..., object], *arguments: Any) -> None:
-        self._at(self.now() + int(rounds * self.round_ns), act, arguments)
+    def call_later(self, rounds: float, action: Callable[..., object], *arguments: Any) -> None:
+        self._call_at(self.now() + int(rounds * self.round_ns), action, arguments)
 
-    def _at(self, at_ns: int, act: Callable[..., object], arguments: tuple[Any, ...]) -> None:
-        def unless_over() -> None:
-            if not self.is_over and at_ns < self.plan.load_ns:
-                act(*arguments)
+    def sleep(self, rounds: float) -> Future[None]:
+        """Wait for this time.  The wait never ends if the ambush stops first."""
+        done: Future[None] = Future()
+        self.call_later(rounds, done.set)
+        return done
 
-        self._backend.call_at(at_ns, unless_over)
+    def _call_at(self, at_ns: int, action: Callable[..., object], arguments: tuple[Any, ...]) -> None:
+        def call_unless_stopped() -> None:
+            if not self.is_stopped and at_ns < self.plan.load_ns:
+                action(*arguments)
+
+        self._backend.call_at(at_ns, call_unless_stopped)
+
+    # Faults that last until they are replaced or lifted
 
     def repartition(self, links: Iterable[Link], *, pause: int | None = None) -> None:
-        """Replace the partition and the pause.  The new ones begin first, so that no message slips through."""
-        ending, self._in_force = self._in_force, []
-        self.cut = self._may_cut(links)
-        self.paused = pause if pause is not None and self._may("pause", "pause", pause) else None
-        if self.cut:
-            self.soon(self._hold, *partition(self.cut, in_flight=True), self._in_force)
-        if self.paused is not None:
-            self.soon(self._hold, Pause(nodes=(self.paused,)), f"pause node {self.paused}", self._in_force)
-        self.soon(self._end, ending)
+        """Block these links and pause this node, in place of what the previous call has blocked and paused.
 
-    def _hold(self, fault: BaseFault, what: str, in_force: list[Strike]) -> None:
-        in_force.append(self._nemesis.strike(fault, what))
+        The new faults start before the old ones end, so that no message slips through in between.
+        """
+        old_faults, self._partition_faults = self._partition_faults, []
+        self.blocked_links = self._blockable(links)
+        self.paused_node = pause if pause is not None and self._is_allowed("pause", "pause", pause) else None
+        if self.blocked_links:
+            self.call_soon(self._start, *partition(self.blocked_links, in_flight=True), self._partition_faults)
+        if (node := self.paused_node) is not None:
+            self.call_soon(self._start, Pause(nodes=(node,)), f"pause node {node}", self._partition_faults)
+        self.lift(old_faults)
 
-    def _end(self, ending: list[Strike]) -> None:
-        for strike in ending:
-            if isinstance(strike.planned.fault, Pause):  # a read that was just sent shall wait at the node
-                self._at(self.now() + MILLISECOND, strike.end, ())
+    def start_lying(self, fault: Liar) -> list[ChildFault]:
+        """Start the Byzantine nodes' lies.  Return a list for `lift`, which gets the fault once it has started."""
+        started: list[ChildFault] = []
+        self.call_soon(self._start, fault, fault.describe(node_words(fault.nodes)), started)
+        return started
+
+    def lift(self, faults: list[ChildFault]) -> None:
+        """End these faults, after all actions that are already scheduled by `call_soon`."""
+        self.call_soon(self._end, faults)
+
+    def _start(self, fault: BaseFault, description: str, started: list[ChildFault]) -> None:
+        started.append(self._nemesis.start_child(fault, description))
+
+    def _end(self, faults: list[ChildFault]) -> None:
+        for child in faults:
+            if isinstance(child.planned.fault, Pause):  # later, so that a read that was just sent waits at the node
+                self._call_at(self.now() + MILLISECOND, child.end, ())
             else:
-                self.soon(strike.end)
+                self.call_soon(child.end)
 
-    def cut_for(self, rounds: float, links: Iterable[Link], *, in_flight: bool) -> bool:
-        """Return whether that is allowed, as the next two methods do."""
-        if allowed := self._may_cut(links):
-            self._strike_for(rounds, *partition(allowed, in_flight=in_flight))
-        return bool(allowed)
+    # Faults with a duration
+
+    def partition_for(self, rounds: float, links: Iterable[Link], *, in_flight: bool) -> bool:
+        """Block these links, and with `in_flight` drop the messages on them.  Return whether any may be blocked."""
+        if allowed_links := self._blockable(links):
+            self._start_for(rounds, *partition(allowed_links, in_flight=in_flight))
+        return bool(allowed_links)
 
     def pause_for(self, rounds: float, node: int) -> bool:
-        if may_pause := self._may("pause", "pause", node):
-            self._strike_for(rounds, Pause(nodes=(node,)), f"pause node {node}")
+        """Pause a node.  Return whether that is allowed."""
+        if may_pause := self._is_allowed("pause", "pause", node):
+            self._start_for(rounds, Pause(nodes=(node,)), f"pause node {node}")
         return may_pause
 
     def restart(self, node: int, *, after_rounds: float = 0.0) -> bool:
-        """A power loss takes all that a kill takes, so it comes first."""
-        if node == self.paused:
+        """Kill a node, and start it again.  Return whether that is allowed.
+
+        A power loss is preferred, because it loses all that a kill loses, and the unsynced data too.
+        """
+        if node == self.paused_node:
             return False
-        if self._may("kill-lose-unsynced", POWER_LOSS, node):
+        if self._is_allowed("kill-lose-unsynced", POWER_LOSS, node):
             kill = Kill(nodes=(node,), disk="lose-unsynced")
-        elif self._may("kill-keep", "kill", node):
+        elif self._is_allowed("kill-keep", "kill", node):
             kill = Kill(nodes=(node,))
         else:
             return False
-        self._strike_for(after_rounds, kill, kill.describe(node_words(kill.nodes)))
+        self._start_for(after_rounds, kill, kill.describe(node_words(kill.nodes)))
         return True
 
     def may_restart(self, node: int) -> bool:
-        return self._may("kill-keep", "kill", node) or self._may("kill-lose-unsynced", POWER_LOSS, node)
+        return self._is_allowed("kill-keep", "kill", node) or self._is_allowed("kill-lose-unsynced", POWER_LOSS, node)
 
     def deliver(self, messages: Sequence[Step]) -> None:
-        """Let messages arrive that were sent earlier."""
-        if messages and "late" in self._means:
-            sent = [Sent(step.node, step.peer, step.what, step.number) for step in messages]
-            self._strike_for(0, *old_messages(sent, copies="duplicate" in self._means))
+        """Deliver messages that were sent earlier, if the subject must tolerate late messages."""
+        if messages and "late" in self._capabilities:
+            sent = [Sent(message.node, message.peer, message.what, message.number) for message in messages]
+            self._start_for(0, *old_messages(sent, copies="duplicate" in self._capabilities))
 
-    def let_lie(self, liar: Liar) -> list[Strike]:
-        """Return what `lift` needs."""
-        in_force: list[Strike] = []
-        self.soon(self._hold, liar, liar.describe(node_words(liar.nodes)), in_force)
-        return in_force
+    def _start_for(self, rounds: float, fault: BaseFault, description: str) -> None:
+        duration_ns = max(DURATION_NS_MIN, int(rounds * self.round_ns))
+        self.call_soon(lambda: self._nemesis.start_child(fault, description, duration_ns=duration_ns))
 
-    def lift(self, in_force: list[Strike]) -> None:
-        self.soon(self._end, in_force)
+    # What is allowed
 
-    def _strike_for(self, rounds: float, fault: BaseFault, what: str) -> None:
-        duration_ns = max(MOMENT_NS, int(rounds * self.round_ns))
-        self.soon(lambda: self._nemesis.strike(fault, what, duration_ns=duration_ns))
-
-    def _may(self, capability: str, word_of_roles: str, node: int) -> bool:
+    def _is_allowed(self, capability: str, name_in_roles: str, node: int) -> bool:
+        """Return whether the ambush has this capability, and the node's role lists the fault in its `faults`."""
         roles = self.plan.roles
-        return capability in self._means and (not roles or node in exposed(roles, word_of_roles))
+        return capability in self._capabilities and (not roles or node in exposed(roles, name_in_roles))
 
-    def _may_cut(self, links: Iterable[Link]) -> set[Link]:
+    def _blockable(self, links: Iterable[Link]) -> set[Link]:
+        """Return the links that have at least one end whose role allows partitions."""
         if not self.plan.roles:
             return set(links)
-        ends = set(exposed(self.plan.roles, "partition"))
-        return {link for link in links if ends.intersection(link)}
+        allowed_nodes = set(exposed(self.plan.roles, "partition"))
+        return {link for link in links if allowed_nodes.intersection(link)}

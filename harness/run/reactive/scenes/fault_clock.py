@@ -1,6 +1,14 @@
-"""What all parts of the scenes share: the clock in rounds, the nodes' steps, and the way to start and end a fault.
+"""Gives the fault `scenes` its timing: waits for a time or for a node's step, and starts and ends faults.
 
-When the scenes are over, `moment` and `wait` never return.  So no coroutine needs to ask whether it may still act.
+`scenes` plays many short faults in a row.  All its modules share one `FaultClock`, which `SceneRunner` creates.
+
+- A *round* is the unit of time, and is about the subject's election timeout.
+- A *step* is something that the simulator sees a node do: send or receive a message, or make a call on a file.
+  A coroutine that waits for a step resumes inside it, before the node goes on.  So a crash can hit exactly there.
+- A *slot* is a nanosecond that no other action of the scenes has.  Each request and each fault waits for one.  So the
+  order stays the same when the shrinker replaces the scenes by operations and faults at fixed times.
+
+After the scenes have stopped, `next_slot` and `sleep` never return.  So no coroutine has to ask whether it may act.
 """
 
 from __future__ import annotations
@@ -19,17 +27,18 @@ from faults.planned import At
 from faults.roles import exposed
 from harness.backends.steps import Step
 from harness.plan.plan import byzantine_seats
-from harness.run.reactive.actor import ReactiveNemesis, RunParts, Strike
-from harness.run.reactive.crash_points.points import is_site
+from harness.run.reactive.actor import ChildFault, ReactiveNemesis, RunParts
+from harness.run.reactive.crash_points.points import is_on_data_file
 from harness.run.tasks import Future, spawn
 
 T = TypeVar("T")
 GAP_NS_MIN, GAP_NS_MAX = 2, 300
-MESSAGES_KEPT_A_NODE = 10
+"""The gap between two slots."""
+RECENT_MESSAGES_PER_NODE = 10
 
 
-class _Wait(NamedTuple):
-    """A wait for the next step of one of these nodes."""
+class _StepWaiter(NamedTuple):
+    """A wait for the next step of the kind `awaited` on one of `nodes`."""
 
     nodes: Collection[int]
     awaited: Awaited
@@ -37,140 +46,158 @@ class _Wait(NamedTuple):
 
 
 class FaultClock:
-    """`senders` has the sender of each of the latest messages."""
+    """The timers and the faults of one `scenes` fault."""
 
     def __init__(self, scenes: Scenes, nemesis: ReactiveNemesis, run: RunParts) -> None:
         self.run, self.plan = run, run.plan
         self.round_ns = scenes.round_ns
         self.now = run.backend.now
-        self.is_over = False
-        self.senders: deque[int] = deque(maxlen=MESSAGES_KEPT_A_NODE * run.plan.cluster.nodes)
+        self.is_stopped = False
+        self.recent_senders: deque[int] = deque(maxlen=RECENT_MESSAGES_PER_NODE * run.plan.cluster.nodes)
+        """The sender of each of the latest messages, from which the leader is guessed."""
         self._nemesis = nemesis
         self._byzantine = byzantine_seats(run.plan)
-        self._acted_at = 0
-        self._wait: _Wait | None = None
-        self._has_files = False
-        self._kinds_seen: set[str] = set()
-        awaits_news = any(scene.awaited == "news" for scene in scenes.script)
-        self._actions = [action for action in Scenes.listens_to if awaits_news or action != "receive"]
+        self._last_slot_at = 0
+        self._waiter: _StepWaiter | None = None
+        self._has_seen_sync = False
+        self._kinds_seen: set[str] = set()  # of the steps that the current `wait_for_steps` has counted
+        needs_receives = any(scene.awaited == "news" for scene in scenes.script)
+        self._actions = [action for action in Scenes.listens_to if needs_receives or action != "receive"]
 
-    def begin(self) -> None:
-        self._nemesis.listen(self._actions, self._see)
+    # The nodes' steps
 
-    def _see(self, step: Step) -> None:
+    def start_listening(self) -> None:
+        self._nemesis.listen(self._actions, self._on_step)
+
+    def _on_step(self, step: Step) -> None:
         if step.action == "send":
-            if not step.payload:  # only TCP has spoken
+            if not step.payload:  # a TCP segment without data, such as an ACK
                 return
-            self.senders.append(step.node)
-        self._has_files |= step.action == "sync"
-        wait = self._wait
-        if wait is not None and step.node in wait.nodes and self._is_awaited(step, wait.awaited):
+            self.recent_senders.append(step.node)
+        if step.action == "sync":
+            self._has_seen_sync = True
+        waiter = self._waiter
+        if waiter is not None and step.node in waiter.nodes and self._is_awaited(step, waiter.awaited):
             self._kinds_seen.add(step.what)
-            self._wait = None
-            wait.step.set(step)
+            self._waiter = None
+            waiter.step.set(step)
 
     def _is_awaited(self, step: Step, awaited: Awaited) -> bool:
         if step.action == "send":
             return awaited == "message"
-        if step.action == "receive":
+        if step.action == "receive":  # "news" is a kind of message that has not come yet during this wait
             return awaited == "news" and step.what not in self._kinds_seen
-        if awaited == "sync":  # a class has no files, and each write to its journal begins a sync
-            return (step.action == "sync" and step.before) if self._has_files else step.action == "persist"
-        return awaited == "file" and is_site(step)
+        if awaited == "sync":
+            if self._has_seen_sync:
+                return step.action == "sync" and step.before
+            return step.action == "persist"  # a node that is a Python class has no files, and syncs its journal
+        return awaited == "file" and is_on_data_file(step)
 
-    async def steps_of(self, nodes: Collection[int], awaited: Awaited, count: int, *, rounds: float) -> Step | None:
-        """Return inside the last of `count` steps of these nodes.  Return None if `rounds` pass first."""
-        until = self.now() + self.ns(rounds)
+    async def wait_for_steps(
+        self, nodes: Collection[int], awaited: Awaited, count: int, *, timeout_rounds: float
+    ) -> Step | None:
+        """Wait until these nodes have taken `count` such steps.  Return inside the last, or None after the timeout."""
+        deadline = self.now() + self.to_ns(timeout_rounds)
         step = None
         self._kinds_seen.clear()
         for _ in range(count):
-            self._wait = _Wait(nodes, awaited, Future())
-            step = await self._first(self._wait.step, until)
+            self._waiter = _StepWaiter(nodes, awaited, Future())
+            step = await self._with_deadline(self._waiter.step, deadline)
             if step is None:
-                self._wait = None
-                await self.moment()
+                self._waiter = None
+                await self.next_slot()
                 break
         return step
 
-    def ns(self, rounds: float) -> int:
+    # Time
+
+    def to_ns(self, rounds: float) -> int:
         return int(rounds * self.round_ns)
 
-    def moment(self) -> Future[None]:
-        """Wait for a nanosecond that no other act has, so that the acts keep their order in a frozen plan.
+    def next_slot(self) -> Future[None]:
+        """Wait for a nanosecond that no other action has.
 
-        The gaps are drawn.  With equal gaps, an act would often coincide with the arrival of an earlier request.
+        The gaps are random.  With equal gaps, an action would often coincide with the arrival of an earlier request.
         """
-        self._acted_at = max(self._acted_at, self.now()) + self._nemesis.random.randint(GAP_NS_MIN, GAP_NS_MAX)
-        return self._until(self._acted_at)
+        gap_ns = self._nemesis.random.randint(GAP_NS_MIN, GAP_NS_MAX)
+        self._last_slot_at = max(self._last_slot_at, self.now()) + gap_ns
+        return self._sleep_until(self._last_slot_at)
 
-    def wait(self, rounds: float) -> Future[None]:
-        return self._until(self.now() + self.ns(rounds))
+    def sleep(self, rounds: float) -> Future[None]:
+        return self._sleep_until(self.now() + self.to_ns(rounds))
 
-    def _until(self, at_ns: int) -> Future[None]:
-        due: Future[None] = Future()
+    def _sleep_until(self, at_ns: int) -> Future[None]:
+        done: Future[None] = Future()
 
-        def unless_over() -> None:
-            if not self.is_over and at_ns < self.plan.load_ns:
-                due.set()
+        def wake_unless_stopped() -> None:
+            if not self.is_stopped and at_ns < self.plan.load_ns:
+                done.set()
 
-        self.run.backend.call_at(at_ns, unless_over)
-        return due
+        self.run.backend.call_at(at_ns, wake_unless_stopped)
+        return done
 
-    def within(self, rounds: float, awaited: Awaitable[T]) -> Future[T | None]:
-        """Return None if the time is over first.  What was awaited then goes on by itself."""
-        return self._first(awaited, self.now() + self.ns(rounds))
+    def with_timeout(self, rounds: float, awaitable: Awaitable[T]) -> Future[T | None]:
+        """Wait for a result, or for None after the timeout.  The awaitable is not cancelled then, and goes on."""
+        return self._with_deadline(awaitable, self.now() + self.to_ns(rounds))
 
-    def _first(self, awaited: Awaitable[T], until: int) -> Future[T | None]:
-        first: Future[T | None] = Future()
+    def _with_deadline(self, awaitable: Awaitable[T], deadline: int) -> Future[T | None]:
+        result: Future[T | None] = Future()
 
-        async def pass_on() -> None:
-            first.set(await awaited)
+        async def pass_result_on() -> None:
+            result.set(await awaitable)
 
-        self.run.backend.call_at(until, first.set)
-        spawn(pass_on())
-        return first
+        self.run.backend.call_at(deadline, result.set)
+        spawn(pass_result_on())
+        return result
 
-    async def strike(
-        self, fault: BaseFault, what: str, *, duration_ns: int | None = None, inside: Step | None = None
-    ) -> Strike:
-        """Begin a fault at the next moment, or at once `inside` a step that has just been awaited."""
-        if inside is None or self.now() >= self.plan.load_ns:
-            await self.moment()
-        return self._nemesis.strike(fault, what, duration_ns=duration_ns, step=inside)
+    # Faults
 
-    async def lift(self, strikes: Collection[Strike]) -> None:
-        for strike in strikes:
-            await self.moment()
-            await strike.end()
+    async def start_fault(
+        self, fault: BaseFault, description: str, *, duration_ns: int | None = None, inside: Step | None = None
+    ) -> ChildFault:
+        """Start a fault in the next slot, or at once `inside` the step that `wait_for_steps` has just returned."""
+        if inside is None or self.now() >= self.plan.load_ns:  # after the load, this wait never ends
+            await self.next_slot()
+        return self._nemesis.start_child(fault, description, duration_ns=duration_ns, step=inside)
 
-    def note(self, text: str, facts: Proof) -> None:
-        self.run.recorder.fault(self._nemesis.planned.id, "observed", self.now(), facts, text)
+    async def lift(self, faults: Collection[ChildFault]) -> None:
+        """End these faults one after the other."""
+        for fault in faults:
+            await self.next_slot()
+            await fault.end()
 
-    async def end_load(self, why: str) -> None:
-        await self.moment()
-        self.is_over = True
-        self.note(f"the load ends here: {why}", {ENDS_LOAD: 1})
+    def record(self, note: str, evidence: Proof) -> None:
+        """Add an event of the `scenes` fault to the history."""
+        self.run.recorder.fault(self._nemesis.planned.id, "observed", self.now(), evidence, note)
+
+    async def end_load(self, reason: str) -> None:
+        """Stop the scenes, and end the run's load early."""
+        await self.next_slot()
+        self.is_stopped = True
+        self.record(f"the load ends here: {reason}", {ENDS_LOAD: 1})
         self.run.end_load()
 
+    # What the plan says
+
     @property
-    def has_other_steps(self) -> bool:
-        """Whether the plan has a load or faults beside the scenes."""
+    def plan_has_other_work(self) -> bool:
+        """Whether the plan has requests or faults besides the scenes."""
         return len(self.plan.faults) > 1 or any(op.object for op in self.plan.operations)
 
-    def apart(self) -> set[int]:
-        """Return the nodes that planned partitions cut off from most others now.  Older plans do not heed these."""
-        if self.plan.fault_writes is None:
+    def isolated_nodes(self) -> set[int]:
+        """Return the nodes that partitions of the plan currently separate from most other nodes."""
+        if self.plan.fault_writes is None:  # a plan of an earlier release, which must replay as it ran
             return set()
-        links: set[tuple[int, int]] = set()
+        blocked_links: set[tuple[int, int]] = set()
         for planned in self.plan.faults:
             if not isinstance(planned.fault, Cut) or not isinstance(planned.start, At) or planned.leader:
                 continue
             if 0 <= self.now() - planned.start.at_ns < (planned.duration_ns or self.plan.load_ns):
-                links.update(planned.fault.links)
-        lost_peers = Counter(source for source, _ in links)
+                blocked_links.update(planned.fault.links)
+        lost_peers = Counter(sender for sender, _ in blocked_links)
         return {node for node, lost in lost_peers.items() if 2 * lost > self.plan.cluster.nodes}
 
-    def exposed(self, word: str) -> list[int]:
-        """Return the correct nodes whose role has this word in its `faults`."""
-        nodes = exposed(self.plan.roles, word) if self.plan.roles else range(self.plan.cluster.nodes)
+    def nodes_allowing(self, fault_name: str) -> list[int]:
+        """Return the nodes whose role lists this fault in its `faults`, without Byzantine nodes."""
+        nodes = exposed(self.plan.roles, fault_name) if self.plan.roles else range(self.plan.cluster.nodes)
         return [node for node in nodes if node not in self._byzantine]

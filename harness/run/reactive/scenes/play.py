@@ -1,4 +1,18 @@
-"""Plays one scene.  `Play.play` has its parts in their order, and `faults.kinds.scene_script.Scene` their values."""
+"""Plays one scene: a short fault, with the state and the event that lead up to it.
+
+`SceneRunner` creates a `ScenePlayer` for each scene of the plan's script.  `faults.kinds.scene_script.Scene` has the
+drawn values, and `ScenePlayer.play` goes through these parts:
+
+    1. state       take nodes away, and send a burst of writes       node 2 is down; 40 writes
+    2. event       a request, an operator's action, or a return      node 2 starts again
+    3. delay       wait for a time, or for steps of the victims      3 messages later
+    4. fault       hit the *victims*, and keep requests coming       pause node 0 for 0.4 s
+    5. end         lift the fault, at once or link by link           the inward links return first
+    6. aftermath   optionally test what the victims have kept        restart node 0
+
+A *step* is a message that a node sends or receives, or a call on a file.  Times are in *rounds*, and one round is about
+the subject's election timeout.  The history gets one line that describes the scene, much like the right column above.
+"""
 
 from __future__ import annotations
 
@@ -10,306 +24,360 @@ from faults.kinds.scene_script import ELECTIONS, RETURNS, ROW_OF, End, Scene
 from faults.moments import moment_of
 from faults.words import node_words
 from harness.backends.steps import Step
-from harness.run.reactive.actor import SCENE_KEY, Strike
-from harness.run.reactive.real_load import EARLY_MAX
+from harness.run.reactive.actor import SCENE_KEY, ChildFault
 from harness.run.reactive.scenes import scene_faults
 from harness.run.reactive.scenes.fault_clock import FaultClock
-from harness.run.reactive.scenes.requests import PATIENCE, Requests
+from harness.run.reactive.scenes.requests import REQUEST_TIMEOUT_ROUNDS, Requests
 from harness.run.reactive.scenes.targets import TargetPicker
+from harness.run.reactive.workload_requests import EARLY_REQUESTS_MAX
 from harness.run.tasks import spawn
 
-STEPS_PATIENCE, STEPS_PATIENCE_AFTER_RETURN = 0.25, 1.0
-"""If the victims do not take the awaited steps within so many rounds, the fault comes then."""
-WRITE_AHEAD, REQUEST_AHEAD = 0.2, 0.005
-"""So many rounds before a fault ends, the other nodes get their write, and a victim gets the request that waits."""
-WAITING_WRITES = 0.25
-"""The share of those requests that are writes."""
-LOAD_READS, LOAD_DELETES = 0.3, 0.1
-BURST_AT_ONCE = 4
-ONE_WAY = 0.3
-"""The share of the partitions that cut only one direction."""
-END_WORDS: dict[End, str] = {
+STEPS_TIMEOUT_ROUNDS = 0.25
+"""If the victims have not taken the awaited steps within this time, the fault starts anyway."""
+STEPS_TIMEOUT_AFTER_RETURN_ROUNDS = 1.0
+"""The same timeout, if the event is the return of a node."""
+WRITE_LEAD_ROUNDS = 0.2
+"""How long before the end of a fault the nodes other than the victims get a write."""
+REQUEST_LEAD_ROUNDS = 0.005
+"""How long before the end of a fault a victim gets a request, which is then waiting when the victim comes back."""
+VICTIM_WRITE_SHARE = 0.25
+"""The share of the requests to a victim that are writes, if the scene allows writes during its fault."""
+LOAD_READ_SHARE, LOAD_DELETE_SHARE = 0.3, 0.1
+"""The mix of the background load.  The rest are writes."""
+BURST_CONCURRENCY = 4
+"""The number of writes of a burst that are in flight together."""
+ONE_WAY_SHARE = 0.3
+"""The share of the partitions that block only one direction."""
+END_DESCRIPTIONS: dict[End, str] = {
     "inward-first": "the inward ones first",
     "outward-first": "the outward ones first",
     "any-order": "in a drawn order",
 }
 
 
-class Play:
+class ScenePlayer:
+    """Plays the scene with this `number` in the script."""
+
     def __init__(self, scene: Scene, number: int, clock: FaultClock, targets: TargetPicker, requests: Requests) -> None:
-        self._scene, self._number, self._clock, self._targets, self._requests = scene, number, clock, targets, requests
+        self._scene, self._number = scene, number
+        self._clock, self._targets, self._requests = clock, targets, requests
         self._random = Random(scene.seed)
-        self._away: dict[int, list[Strike]] = {}
-        self._dead: set[int] = set()
-        self._story: list[str] = []
+        self._absent: dict[int, ChildFault] = {}  # the nodes that were taken away, each with its kill or partition
+        self._killed: set[int] = set()  # those of them that are down
+        self._description: list[str] = []
         self._is_ending = False
 
     async def play(self) -> None:
         scene = self._scene
         if scene.rate:
-            spawn(self._send_load())
-        returning = await self._bring_about_state()
-        leader = self._targets.leader(dead=self._dead)
-        node = await self._cause_event(leader, returning)
-        victims = self._targets.victims(scene.victim, self._may_be_hit(), node=node, leader=leader, random=self._random)
+            spawn(self._send_background_load())
+        returning_node = await self._set_up_state()
+        leader = self._targets.leader(excluding=self._killed)
+        event_node = await self._cause_event(leader, returning_node)
+        victims = self._targets.victims(
+            scene.victim, self._allowed_victims(), event_node=event_node, leader=leader, random=self._random
+        )
         step = await self._delay(victims)
-        in_force = await self._start_fault(victims, step)
-        self._requests.turn_to_next_object()
-        await self._last(victims)
-        without_helper = await self._cut_off_helper(victims) if scene.helper_goes else []
-        await self._end(in_force, victims)
-        await self._aftermath(victims, without_helper)
+        fault_groups = await self._start_fault(victims, step)
+        self._requests.switch_object()
+        await self._wait_out_fault(victims)
+        peer_isolation = await self._isolate_busiest_peer(victims) if scene.helper_goes else []
+        await self._end_faults(fault_groups, victims)
+        await self._play_aftermath(victims, peer_isolation)
 
-    # The state before
+    async def _send_background_load(self) -> None:
+        """Send random requests at the scene's rate, until its fault begins to end."""
+        clock, requests = self._clock, self._requests
+        random = Random(self._scene.seed + 1)
+        while True:
+            await clock.sleep(random.expovariate(self._scene.rate))
+            if self._is_ending:
+                return
+            # At least half of the requests go to the last writer, because it may be that only a leader serves.
+            node = random.choice((requests.last_writer, random.choice(clock.plan.takers)))
+            draw = random.random()
+            if draw < LOAD_READ_SHARE:
+                spawn(requests.read(node))
+            elif draw < LOAD_READ_SHARE + LOAD_DELETE_SHARE and self._scene.deletes:
+                spawn(requests.delete(node, random))
+            else:
+                spawn(requests.write(node, unconditional=False))
 
-    async def _bring_about_state(self) -> int | None:
-        """Return the node that is away for the event "restart" or "heal"."""
-        scene, leader = self._scene, self._targets.leader()
-        returning = None
+    # 1. The state
+
+    async def _set_up_state(self) -> int | None:
+        """Take nodes away, and send writes.  Return the node whose return is the scene's event, if there is one."""
+        scene, requests = self._scene, self._requests
+        leader = self._targets.leader()
+        returning_node = None
         if scene.event in RETURNS:
-            returning = await self._take_away(scene.node, "kill" if scene.event == "restart" else "partition", leader)
+            fault_name = "kill" if scene.event == "restart" else "partition"
+            returning_node = await self._take_away(scene.node, fault_name, leader)
         if scene.absence:
             await self._take_away(scene.absent, scene.absence, leader)
-        await self._clock.wait(scene.wait)
-        for _ in range(min(scene.writes, EARLY_MAX)):
-            await self._requests.send_early(leader)
-        if (scene.writes or scene.deletes) and await self._finds_writer():
+        await self._clock.sleep(scene.wait)
+        for _ in range(min(scene.writes, EARLY_REQUESTS_MAX)):
+            await requests.send_early(leader)
+        if (scene.writes or scene.deletes) and await self._wait_until_writable():
             if scene.helper_goes or scene.restarts_again:  # the burst must not replace the first write that was missed
-                self._requests.turn_to_next_object()
+                requests.switch_object()
             await self._send_burst()
             if scene.deletes:
-                await self._clock.within(PATIENCE, self._requests.delete(self._requests.writer, self._random))
-                self._story.append("a delete")
-        return returning
+                delete = requests.delete(requests.last_writer, self._random)
+                await self._clock.with_timeout(REQUEST_TIMEOUT_ROUNDS, delete)
+                self._description.append("a delete")
+        return returning_node
 
-    async def _take_away(self, place: int, how: str, leader: int) -> int | None:
-        node = self._targets.at(place, [node for node in self._clock.exposed(how) if node not in self._away], leader)
+    async def _take_away(self, position: int, fault_name: str, leader: int) -> int | None:
+        """Kill or partition the node at this position (0 is the leader).  Return it, or None if none may be hit."""
+        candidates = [node for node in self._clock.nodes_allowing(fault_name) if node not in self._absent]
+        node = self._targets.node_at(position, candidates, leader)
         if node is None:
             return None
-        if how == "kill":
-            self._dead.add(node)
-            fault = scene_faults.on_nodes("kill", [node], round_ns=self._clock.round_ns, random=self._random)
+        if fault_name == "kill":
+            self._killed.add(node)
+            fault = scene_faults.node_fault("kill", [node], round_ns=self._clock.round_ns, random=self._random)
         else:
-            fault = scene_faults.cut(self._links_of([node], "partition"), holds=self._scene.holds)
-        self._away[node] = [await self._clock.strike(*fault)]
-        self._story.append(f"node {node} is {'down' if how == 'kill' else 'cut off'}")
+            fault = scene_faults.partition_fault(self._links_of([node], "partition"), delays_messages=self._scene.holds)
+        self._absent[node] = await self._clock.start_fault(*fault)
+        self._description.append(f"node {node} is {'down' if fault_name == 'kill' else 'cut off'}")
         return node
 
-    async def _finds_writer(self) -> bool:
-        """The absent node may have been the leader, so the others get the time for an election."""
+    async def _wait_until_writable(self) -> bool:
+        """Return whether writes can be sent.  If a node is absent, wait for a write to succeed, as it may have led."""
         clock, requests = self._clock, self._requests
         if not requests.objects:
             return False
-        until = clock.now() + clock.ns(ELECTIONS)
-        while self._away and not await requests.write_on_any(self._takers_beside([])):
-            if clock.now() >= until:
+        deadline = clock.now() + clock.to_ns(ELECTIONS)
+        while self._absent and not await requests.write_on_any(self._serving_nodes_except([])):
+            if clock.now() >= deadline:
                 return False
-            await clock.wait(PATIENCE)
+            await clock.sleep(REQUEST_TIMEOUT_ROUNDS)
         return True
 
     async def _send_burst(self) -> None:
-        """The burst ends when none of the writes that go together has succeeded."""
-        requests, acknowledged = self._requests, 0
-        for sent in range(0, self._scene.writes, BURST_AT_ONCE):
-            count = min(BURST_AT_ONCE, self._scene.writes - sent)
-            writes = [self._clock.within(1, requests.write(requests.writer)) for _ in range(count)]
+        """Send the scene's writes in small batches.  Stop early if a whole batch fails."""
+        requests = self._requests
+        acknowledged = 0
+        for sent in range(0, self._scene.writes, BURST_CONCURRENCY):
+            count = min(BURST_CONCURRENCY, self._scene.writes - sent)
+            writes = [self._clock.with_timeout(1, requests.write(requests.last_writer)) for _ in range(count)]
             succeeded = sum([bool(await write) for write in writes])
             if not succeeded:
                 break
             acknowledged += succeeded
         if acknowledged:
-            self._story.append(counted(acknowledged, "write"))
+            self._description.append(counted(acknowledged, "write"))
 
-    async def _send_load(self) -> None:
-        """Half of the requests go to the last writer, because only a leader may serve."""
-        clock, requests, random = self._clock, self._requests, Random(self._scene.seed + 1)
-        while True:
-            await clock.wait(random.expovariate(self._scene.rate))
-            if self._is_ending:
-                return
-            node = random.choice((requests.writer, random.choice(clock.plan.takers)))
-            draw = random.random()
-            if draw < LOAD_READS:
-                spawn(requests.read(node))
-            elif draw < LOAD_READS + LOAD_DELETES and self._scene.deletes:
-                spawn(requests.delete(node, random))
-            else:
-                spawn(requests.write(node, must_be_possible=False))
+    # 2. The event
 
-    # The event and the delay
-
-    async def _cause_event(self, leader: int, returning: int | None) -> int:
-        """Return the event's node."""
-        scene, clock = self._scene, self._clock
-        if returning is not None:
-            if scene.leader_goes:
-                await self._take_away(0, "partition", self._targets.leader(dead=self._away))
-            await clock.lift(self._away.pop(returning))
-            self._dead.discard(returning)
-            self._story.append(f"node {returning} {'starts again' if scene.event == 'restart' else 'is back'}")
-            return returning
+    async def _cause_event(self, leader: int, returning_node: int | None) -> int:
+        """Cause the scene's event, and return the node at which it happens.  That is the leader if no node can."""
+        scene = self._scene
+        if returning_node is not None:
+            await self._bring_back(returning_node)
+            return returning_node
         is_action = scene.event.startswith("action")
-        among = self._operated() if is_action else [node for node in clock.plan.takers if node not in self._dead]
-        node = self._targets.at(scene.node, among, leader)
+        if is_action:
+            candidates = self._operable_nodes()
+        else:
+            candidates = [node for node in self._clock.plan.takers if node not in self._killed]
+        node = self._targets.node_at(scene.node, candidates, leader)
         if node is None:
             return leader
         if is_action:
-            action = await self._act(scene.action, node)
+            action = await self._start_operator_action(scene.action, node)
             if scene.event == "action-ends":
-                await action.started
-            self._story.append(f"{scene.action} {scene.event.removeprefix('action-')} on node {node}")
-            return node
-        if await self._requests.send_early(node):
-            self._story.append(f"node {node} gets a request of the load")
-        if self._requests.objects:
-            is_read = scene.event == "read"
-            spawn(self._requests.read(node) if is_read else self._requests.write(node, must_be_possible=False))
-            self._story.append(f"node {node} gets a {'read' if is_read else 'write'}")
+                await action.started  # an operator fault counts as started when its action has returned
+            self._description.append(f"{scene.action} {scene.event.removeprefix('action-')} on node {node}")
+        else:
+            await self._send_event_request(node)
         return node
 
-    def _operated(self) -> list[int]:
-        """An operator acts only on the nodes of the first role."""
-        alive = (node for node in self._clock.exposed("operator") if node not in self._dead)
-        return [node for node in alive if node < self._clock.plan.electable]
+    async def _bring_back(self, node: int) -> None:
+        scene = self._scene
+        if scene.leader_goes:  # so that the next election needs the returning node
+            await self._take_away(0, "partition", self._targets.leader(excluding=self._absent))
+        await self._clock.lift([self._absent.pop(node)])
+        self._killed.discard(node)
+        self._description.append(f"node {node} {'starts again' if scene.event == 'restart' else 'is back'}")
 
-    async def _act(self, action: str, node: int) -> Strike:
+    async def _send_event_request(self, node: int) -> None:
+        """Send the read or the write that is the scene's event, without waiting for the answer."""
+        requests = self._requests
+        if await requests.send_early(node):
+            self._description.append(f"node {node} gets a request of the load")
+        if requests.objects:
+            is_read = self._scene.event == "read"
+            spawn(requests.read(node) if is_read else requests.write(node, unconditional=False))
+            self._description.append(f"node {node} gets a {'read' if is_read else 'write'}")
+
+    def _operable_nodes(self) -> list[int]:
+        """Return the running nodes that may get an operator's action.  Only nodes of the first role may."""
+        running = (node for node in self._clock.nodes_allowing("operator") if node not in self._killed)
+        return [node for node in running if node < self._clock.plan.electable]
+
+    async def _start_operator_action(self, action: str, node: int) -> ChildFault:
         operator = Operator(nodes=(node,), action=action)
-        return await self._clock.strike(operator, operator.describe(node_words([node])), duration_ns=1)
+        return await self._clock.start_fault(operator, operator.describe(node_words([node])), duration_ns=1)
+
+    # 3. The delay
 
     async def _delay(self, victims: list[int]) -> Step | None:
-        """Return inside a step, if the scene awaits one and it has come."""
+        """Wait until the fault is due.  If the scene waits for steps and they come, return inside the last one."""
         scene, clock = self._scene, self._clock
-        begun, step = clock.now(), None
+        begun = clock.now()
+        step = None
         if scene.steps:
-            patience = STEPS_PATIENCE_AFTER_RETURN if scene.event in RETURNS else STEPS_PATIENCE
+            timeout = STEPS_TIMEOUT_AFTER_RETURN_ROUNDS if scene.event in RETURNS else STEPS_TIMEOUT_ROUNDS
             if scene.leader_goes:
-                patience += ELECTIONS
-            step = await clock.steps_of(victims, scene.awaited, scene.steps, rounds=patience)
+                timeout += ELECTIONS
+            step = await clock.wait_for_steps(victims, scene.awaited, scene.steps, timeout_rounds=timeout)
         else:
-            await clock.wait(scene.delay)
-        self._story.append(f"a delay of {duration((clock.now() - begun) / 1e9)}")
+            await clock.sleep(scene.delay)
+        self._description.append(f"a delay of {duration((clock.now() - begun) / 1e9)}")
         return step
 
-    # The fault
+    # 4. The fault
 
-    def _may_be_hit(self) -> list[int]:
+    def _allowed_victims(self) -> list[int]:
         kind = self._scene.fault
         if kind == "operator":
-            return self._operated()
-        exposed = self._clock.exposed("pause" if kind == "thread" else kind)
-        return [node for node in exposed if node not in self._dead]
+            return self._operable_nodes()
+        allowed = self._clock.nodes_allowing("pause" if kind == "thread" else kind)
+        return [node for node in allowed if node not in self._killed]
 
-    async def _start_fault(self, victims: list[int], step: Step | None) -> list[list[Strike]]:
-        """Put the fault in force.  Return what must end, in the steps in which it ends."""
+    async def _start_fault(self, victims: list[int], step: Step | None) -> list[list[ChildFault]]:
+        """Start the scene's fault.  Return its parts in groups, in the order in which the groups must end."""
         scene, clock, random = self._scene, self._clock, self._random
-        in_force = []
-        if victims and scene.fault != "partition":
-            in_force.append(await self._strike(victims, step))
-        if scene.fault == "partition" or scene.end != "at-once":
+        is_partition = scene.fault == "partition"
+        groups = []
+        if victims and not is_partition:
+            groups.append(await self._hit_victims(victims, step))
+        # Any other fault also blocks the victims' links if these are to return one by one.  It loses no messages.
+        if is_partition or scene.end != "at-once":
             links = self._links_of(victims, "partition")
-            holds = scene.fault != "partition" or scene.holds
-            if scene.fault == "partition" and random.random() < ONE_WAY:
+            delays_messages = not is_partition or scene.holds
+            if is_partition and random.random() < ONE_WAY_SHARE:
                 links = scene_faults.in_one_direction(links, victims, random)
-            for portion in scene_faults.in_order_of_return(links, victims, scene.end, random):
-                in_force.append([await clock.strike(*scene_faults.cut(portion, holds=holds))])
-        self._tell_story(victims)
-        return in_force
+            for batch in scene_faults.in_order_of_return(links, victims, scene.end, random):
+                fault = scene_faults.partition_fault(batch, delays_messages=delays_messages)
+                groups.append([await clock.start_fault(*fault)])
+        self._record_description(victims)
+        return groups
 
-    async def _strike(self, victims: list[int], step: Step | None) -> list[Strike]:
-        scene, clock = self._scene, self._clock
+    async def _hit_victims(self, victims: list[int], step: Step | None) -> list[ChildFault]:
+        """Start the scene's fault, which is no partition."""
+        scene, clock, random = self._scene, self._clock, self._random
         if scene.fault == "operator":
-            return [await self._act(scene.fault_action, node) for node in victims]
+            return [await self._start_operator_action(scene.fault_action, node) for node in victims]
         if scene.fault == "reset":
-            return [await clock.strike(*scene_faults.reset(self._links_of(victims, "reset"), self._random))]
-        fault, what = scene_faults.on_nodes(scene.fault, victims, round_ns=clock.round_ns, random=self._random)
-        # A moment after a call on a file, the program has made its next calls, too.  So a crash comes inside the call.
+            return [await clock.start_fault(*scene_faults.reset_fault(self._links_of(victims, "reset"), random))]
+        fault, description = scene_faults.node_fault(scene.fault, victims, round_ns=clock.round_ns, random=random)
+        # A nanosecond after a call on a file, the program has made its next calls too.  So crash it inside the call.
         inside = step if scene.awaited in ("file", "sync") and scene.fault in ("kill", "power-loss") else None
         if inside is not None:
-            what = f"{what} {moment_of(inside.trigger(), victims)}"
-        strike = await clock.strike(fault, what, inside=inside)
-        await strike.started  # SIGTERM takes its time
-        return [strike]
+            description = f"{description} {moment_of(inside.trigger(), victims)}"
+        child = await clock.start_fault(fault, description, inside=inside)
+        await child.started  # a graceful restart begins with SIGTERM, which takes time
+        return [child]
 
-    def _tell_story(self, victims: list[int]) -> None:
-        scene = self._scene
+    def _record_description(self, victims: list[int]) -> None:
+        """Complete the line that describes the scene, and add it to the history."""
+        scene, parts = self._scene, self._description
         if victims:
             fault = scene.fault_action or ROW_OF[scene.fault].shown
-            length = duration(self._clock.ns(scene.length) / 1e9)
-            self._story.append(f"{fault} on {node_words(victims)} for {length}")
+            length = duration(self._clock.to_ns(scene.length) / 1e9)
+            parts.append(f"{fault} on {node_words(victims)} for {length}")
         if victims and scene.end != "at-once":
-            self._story.append(f"the links return one by one, {END_WORDS[scene.end]}")
+            parts.append(f"the links return one by one, {END_DESCRIPTIONS[scene.end]}")
         if scene.helper_goes:
-            self._story.append("then the busiest other node is cut off")
+            parts.append("then the busiest other node is cut off")
         if scene.restarts_again:
-            self._story.append("at last a restart")
-        self._clock.note(f"scene {self._number + 1}: {'; '.join(self._story)}", {SCENE_KEY: self._number})
+            parts.append("at last a restart")
+        self._clock.record(f"scene {self._number + 1}: {'; '.join(parts)}", {SCENE_KEY: self._number})
 
-    def _links_of(self, nodes: list[int], word: str) -> list[scene_faults.Edge]:
-        return scene_faults.links_of(nodes, self._targets.nodes, self._clock.exposed(word))
+    def _links_of(self, nodes: list[int], fault_name: str) -> list[scene_faults.Edge]:
+        """Return the links between these nodes and the rest, as far as the roles allow this fault on them."""
+        return scene_faults.links_of(nodes, self._targets.nodes, self._clock.nodes_allowing(fault_name))
 
-    def _takers_beside(self, victims: list[int]) -> list[int]:
-        return [node for node in self._clock.plan.takers if node not in victims and node not in self._away]
+    def _serving_nodes_except(self, victims: list[int]) -> list[int]:
+        """Return the nodes that take clients' requests, without the victims and the absent nodes."""
+        return [node for node in self._clock.plan.takers if node not in victims and node not in self._absent]
 
-    # The length and the end
+    async def _wait_out_fault(self, victims: list[int]) -> None:
+        """Wait for the length of the fault.  Near its end, write to the other nodes, and send a victim a request.
 
-    async def _last(self, victims: list[int]) -> None:
-        """The write comes late, when the others may have a new leader.  The victims cannot know of it."""
+        The write comes late, when the other nodes may have a new leader.  The victims cannot know of it.
+        """
         length = self._scene.length
-        await self._clock.wait(max(0.0, length - WRITE_AHEAD))
+        await self._clock.sleep(max(0.0, length - WRITE_LEAD_ROUNDS))
         if self._scene.writes_meanwhile:
-            spawn(self._write_beside(victims))
-        await self._clock.wait(max(0.0, min(length, WRITE_AHEAD) - REQUEST_AHEAD))
-        self._let_request_wait(victims, may_write=self._scene.writes_meanwhile)
-        await self._clock.wait(min(length, REQUEST_AHEAD))
+            spawn(self._write_to_other_nodes(victims))
+        await self._clock.sleep(max(0.0, min(length, WRITE_LEAD_ROUNDS) - REQUEST_LEAD_ROUNDS))
+        self._send_request_to_victim(victims, may_write=self._scene.writes_meanwhile)
+        await self._clock.sleep(min(length, REQUEST_LEAD_ROUNDS))
 
-    async def _write_beside(self, victims: list[int]) -> None:
-        nodes = sorted(self._takers_beside(victims), key=lambda node: node != self._requests.writer)
-        for node in nodes:
-            await self._requests.send_early(node)
-            if self._is_ending or await self._clock.within(WRITE_AHEAD / 2, self._requests.write(node)):
+    async def _write_to_other_nodes(self, victims: list[int]) -> None:
+        """Try a write on each node that is no victim, until one acknowledges it or the fault begins to end."""
+        requests = self._requests
+        for node in requests.last_writer_first(self._serving_nodes_except(victims)):
+            await requests.send_early(node)
+            if self._is_ending or await self._clock.with_timeout(WRITE_LEAD_ROUNDS / 2, requests.write(node)):
                 return
 
-    def _let_request_wait(self, victims: list[int], *, may_write: bool) -> None:
-        takers = [node for node in victims if node in self._clock.plan.takers]
-        if takers:
-            node = self._random.choice(takers)
+    def _send_request_to_victim(self, victims: list[int], *, may_write: bool) -> None:
+        """Send a request to a random victim, without waiting for the answer."""
+        serving_victims = [node for node in victims if node in self._clock.plan.takers]
+        if serving_victims:
+            node = self._random.choice(serving_victims)
             spawn(self._requests.send_early(node))
-            is_write = may_write and self._random.random() < WAITING_WRITES
+            is_write = may_write and self._random.random() < VICTIM_WRITE_SHARE
             spawn(self._requests.write(node) if is_write else self._requests.read(node))
 
-    async def _end(self, in_force: list[list[Strike]], victims: list[int]) -> None:
-        """A victim that has answered gets the next read, so it may show what it knows after each step."""
+    # 5. The end
+
+    async def _end_faults(self, fault_groups: list[list[ChildFault]], victims: list[int]) -> None:
+        """Lift the groups one after the other, and then bring the absent nodes back.
+
+        Between two groups, an idle victim gets a read.  So it may show what it knows at each stage of its return.
+        """
         self._is_ending = True
-        for place, strikes in enumerate(in_force):
-            if place > 0:
-                idle = [node for node in victims if not self._requests.waiting_at(node)]
-                self._let_request_wait(idle, may_write=False)
-                await self._clock.wait(self._scene.gap)
-            await self._clock.lift(strikes)
-        for strikes in self._away.values():
-            await self._clock.lift(strikes)
+        for index, faults in enumerate(fault_groups):
+            if index > 0:
+                idle_victims = [node for node in victims if not self._requests.in_flight_at(node)]
+                self._send_request_to_victim(idle_victims, may_write=False)
+                await self._clock.sleep(self._scene.gap)
+            await self._clock.lift(faults)
+        await self._clock.lift(self._absent.values())
 
-    # What follows the end
+    # 6. The aftermath
 
-    async def _cut_off_helper(self, victims: list[int]) -> list[Strike]:
-        helper = self._targets.leader(dead=[*victims, *self._away])
-        links = self._links_of([helper], "partition")
-        return [await self._clock.strike(*scene_faults.cut(links, holds=False))] if links else []
+    async def _isolate_busiest_peer(self, victims: list[int]) -> list[ChildFault]:
+        """Partition the busiest other node, which would otherwise fix what the fault has left half done on a victim."""
+        peer = self._targets.leader(excluding=[*victims, *self._absent])
+        links = self._links_of([peer], "partition")
+        if not links:
+            return []
+        return [await self._clock.start_fault(*scene_faults.partition_fault(links, delays_messages=False))]
 
-    async def _aftermath(self, victims: list[int], without_helper: list[Strike]) -> None:
+    async def _play_aftermath(self, victims: list[int], peer_isolation: list[ChildFault]) -> None:
+        """Wait until a victim serves.  Then let the isolated peer return, and restart the victims if the scene says."""
         clock = self._clock
-        if not without_helper and not self._scene.restarts_again:
+        if not peer_isolation and not self._scene.restarts_again:
             return
-        until = clock.now() + clock.ns(ELECTIONS)
-        while clock.now() < until and not await self._is_read_by(victims):
-            await clock.wait(PATIENCE)
-        await clock.lift(without_helper)
-        mortal = [node for node in victims if node in clock.exposed("kill")]
-        if mortal and self._scene.restarts_again:
-            fault, what = scene_faults.on_nodes("kill", mortal, round_ns=clock.round_ns, random=self._random)
-            kill = await clock.strike(fault, what)
+        deadline = clock.now() + clock.to_ns(ELECTIONS)
+        while clock.now() < deadline and not await self._victim_answers_read(victims):
+            await clock.sleep(REQUEST_TIMEOUT_ROUNDS)
+        await clock.lift(peer_isolation)
+        killable = [node for node in victims if node in clock.nodes_allowing("kill")]
+        if killable and self._scene.restarts_again:
+            fault = scene_faults.node_fault("kill", killable, round_ns=clock.round_ns, random=self._random)
+            kill = await clock.start_fault(*fault)
             await clock.lift([kill])
 
-    async def _is_read_by(self, victims: list[int]) -> bool:
-        takers = [node for node in victims if node in self._clock.plan.takers]
-        return bool(takers and await self._clock.within(PATIENCE, self._requests.read(takers[0])))
+    async def _victim_answers_read(self, victims: list[int]) -> bool:
+        serving_victims = [node for node in victims if node in self._clock.plan.takers]
+        if not serving_victims:
+            return False
+        return bool(await self._clock.with_timeout(REQUEST_TIMEOUT_ROUNDS, self._requests.read(serving_victims[0])))

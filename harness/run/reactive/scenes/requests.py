@@ -1,7 +1,13 @@
-"""The reads and writes of the scenes.  They come from the workload: see `harness.run.reactive.real_load`.
+"""Sends the reads and writes of the fault `scenes`, which plays many short faults in a row.
 
-The objects take turns, so the write that comes during a fault does not replace the last one before it.  A plan without
-such objects, as one with locks, keeps its planned load.  `send_early` sends requests of that.
+`play` sends requests before and during each fault, and `health_check` reads back after it.  All requests go into the
+history, where the checkers judge them.  The writes come from the workload, by `workload_requests`.
+
+Writes go to one object until `switch_object` is called.  A scene switches when its fault starts, so that a write during
+the fault does not replace the last write before it, and hide its loss.
+
+Some workloads, such as a lock, have no object that accepts a request at any time.  `objects` is empty then, and the
+plan keeps its own load.  `send_early` sends a request of that load ahead of its time.
 """
 
 from __future__ import annotations
@@ -17,130 +23,142 @@ from harness.plan.custom import workload_of
 from harness.plan.plan import PlannedOperation
 from harness.plan.workloads.workload import Draft, Shares
 from harness.plan.writable import reads_that_show, usable_at_any_time
-from harness.run.reactive.real_load import RealLoad
 from harness.run.reactive.scenes.fault_clock import FaultClock
+from harness.run.reactive.workload_requests import WorkloadRequests
 from harness.run.tasks import Future
 from harness.subjects.adapter import SPARE
 
 CLIENT_PREFIXES = ("scene", f"{SPARE}-scene")
-"""The beginnings of the clients' names.  Each node has one client, and spare ones for the times when that is busy.
+"""The prefixes of the clients' names.  Each node has one main client, and spare clients for when that one is busy.
 
 A spare client closes its connection when it is idle.  So a request is seldom wasted on one that a restart has broken.
 """
 FIRST_VALUE = 600_000_000
-"""No planned write has such a value, no write of another fault, and none after the heal."""
-WAITING_MAX = 8
-"""A node with so many unanswered requests gets no further one."""
-PATIENCE = 0.3
-"""After so many rounds without an answer, a write goes to the next node."""
+"""The scenes' own values begin here.  The plan, other faults and the recovery checks use other ranges."""
+IN_FLIGHT_MAX = 8
+"""The maximum number of unanswered requests at one node, and so the number of its clients."""
+REQUEST_TIMEOUT_ROUNDS = 0.3
+"""The time after which a write is tried on the next node.  One round is about the subject's election timeout."""
 
 
 class Requests:
-    """`unread` has the writes since the last check, by object.  `writer` is the last node that has taken one."""
+    """The requests of one `scenes` fault."""
 
     def __init__(self, clock: FaultClock) -> None:
         self.objects = usable_at_any_time(clock.plan)
-        self.unread: dict[ObjectEntry, list[tuple[str, Any]]] = {}
-        self.writer = clock.plan.takers[0]
+        self.unread_writes: dict[ObjectEntry, list[tuple[str, Any]]] = {}
+        """By object, the (action, value) of each write since the last health check."""
+        self.last_writer = clock.plan.takers[0]
+        """The node that last acknowledged a write."""
         self._clock = clock
-        self._turn = 0
-        self._load = RealLoad(clock.plan, clock.run.clients, first_value=FIRST_VALUE)
+        self._object_index = 0
+        self._workload = WorkloadRequests(clock.plan, clock.run.clients, first_value=FIRST_VALUE)
         self._last_writes: list[tuple[str, Any]] = []
         self._last_object = self.objects[0] if self.objects else None
-        self._drawn_reads: dict[str, Iterator[Draft]] = {}
+        self._read_sequences: dict[str, Iterator[Draft]] = {}
 
-    def turn_to_next_object(self) -> None:
-        self._turn += 1
+    def switch_object(self) -> None:
+        """Send further writes to the next object."""
+        self._object_index += 1
 
-    def waiting_at(self, node: int) -> int:
-        return sum(self._clock.run.clients.is_busy(name) for name in _clients_of(node))
+    def in_flight_at(self, node: int) -> int:
+        """Return the number of requests that the node has not answered yet."""
+        return sum(self._clock.run.clients.is_busy(name) for name in _client_names(node))
 
     async def send_early(self, node: int) -> bool:
-        """Return whether the node has got a request of the planned load.  Do not wait for its answer."""
-        if not self._load.can_send_early:
+        """Send the node a request of the planned load, and return whether there was one.  Do not await the answer."""
+        if not self._workload.can_send_early:
             return False
-        await self._clock.moment()
-        return self._load.send_early(node) is not None
+        await self._clock.next_slot()
+        return self._workload.send_early(node) is not None
 
-    async def write(self, node: int, *, must_be_possible: bool = True) -> bool:
-        """Return whether the node has acknowledged the write."""
+    async def write(self, node: int, *, unconditional: bool = True) -> bool:
+        """Send a write, and return whether it was acknowledged.  Unless `unconditional`, it may be a `cas`."""
         entry = self._object_for(node)
         if entry is None:
             return False
-        draft = self._load.write_to(entry, must_be_possible=must_be_possible)
-        write = draft[:2]
-        self.unread.setdefault(entry, []).append(write)
+        draft = self._workload.next_write(entry, unconditional=unconditional)
+        write = draft[:2]  # the action and the value
+        self.unread_writes.setdefault(entry, []).append(write)
         self._last_object, self._last_writes = entry, [write]
         if not _is_ok(await self._send(node, entry, draft)):
             return False
-        self.writer = node
+        self.last_writer = node
         return True
 
+    def last_writer_first(self, nodes: Iterable[int]) -> list[int]:
+        """Return the nodes in the order in which to try a write."""
+        return sorted(nodes, key=lambda node: node != self.last_writer)
+
     async def write_on_any(self, nodes: Iterable[int]) -> bool:
-        """Try each node once, the last writer first."""
-        for node in sorted(nodes, key=lambda node: node != self.writer):
-            if await self._clock.within(PATIENCE, self.write(node)):
+        """Try a write on each node until one acknowledges it.  Return whether one has."""
+        for node in self.last_writer_first(nodes):
+            if await self._clock.with_timeout(REQUEST_TIMEOUT_ROUNDS, self.write(node)):
                 return True
         return False
 
     async def delete(self, node: int, random: Random) -> None:
-        """Send what the type has to take something away: a remove, a delete or a compaction."""
+        """Send a remove, a delete or a compaction, if the object's type has such an action."""
         entry = self._object_for(node)
         if entry is not None and workload_of(entry).removes:
-            self.unread.setdefault(entry, [])
-            await self._send(node, entry, next(self._drafts(entry, Shares(reads=0, removes=1), random)))
+            self.unread_writes.setdefault(entry, [])  # so that the health check reads the object
+            await self._send(node, entry, next(self._draw_operations(entry, Shares(reads=0, removes=1), random)))
 
     async def read(self, node: int) -> bool:
         """Read what was written last.  Return whether the node has answered."""
         entry = self._last_object
-        return entry is not None and await self.state_of(node, entry, self._last_writes) is not None
+        return entry is not None and await self.read_state(node, entry, self._last_writes) is not None
 
-    async def state_of(self, node: int, entry: ObjectEntry, writes: list[tuple[str, Any]]) -> Hashable | None:
-        """Send the reads that must show these writes.  Return what they show, or None if one has failed."""
+    async def read_state(self, node: int, entry: ObjectEntry, writes: list[tuple[str, Any]]) -> Hashable | None:
+        """Send the reads that must show these writes.  Return their comparable results, or None if one fails."""
         state = []
-        for read in self._reads(entry, writes):
+        for read in self._reads_for(entry, writes):
             answer = await self._send(node, entry, read)
             if answer is None or not _is_ok(answer):
                 return None
             state.append(canonical(answer.value, entry.type))
         return tuple(state)
 
-    def _reads(self, entry: ObjectEntry, writes: list[tuple[str, Any]]) -> list[Draft]:
-        """A usual read may depend on the one before it, as a poll does.  So each object keeps its row of them."""
+    def _reads_for(self, entry: ObjectEntry, writes: list[tuple[str, Any]]) -> list[Draft]:
+        """Return the reads that must show these writes."""
         workload = workload_of(entry)
         if workload.covering_reads or not workload.linearizable:
             return reads_that_show(entry, writes, Random(self._clock.plan.seed))
-        if entry.name not in self._drawn_reads:
-            drafts = self._drafts(entry, Shares(reads=1), Random(self._clock.plan.seed))
-            self._drawn_reads[entry.name] = (draft for draft in drafts if draft[0] == workload.reads[0])
-        return [next(self._drawn_reads[entry.name])]
+        # A read may depend on the one before it, as the poll of a log does.  So each object keeps one sequence of them.
+        if entry.name not in self._read_sequences:
+            drafts = self._draw_operations(entry, Shares(reads=1), Random(self._clock.plan.seed))
+            self._read_sequences[entry.name] = (draft for draft in drafts if draft[0] == workload.reads[0])
+        return [next(self._read_sequences[entry.name])]
 
-    def _drafts(self, entry: ObjectEntry, shares: Shares, random: Random) -> Iterator[Draft]:
-        for action, value, *seen in workload_of(entry).operations(shares, random, repeat(self._load.last_value)):
+    def _draw_operations(self, entry: ObjectEntry, shares: Shares, random: Random) -> Iterator[Draft]:
+        """Yield operations of the object's workload, in the mix that `shares` gives."""
+        for action, value, *seen in workload_of(entry).operations(shares, random, repeat(self._workload.last_value)):
             yield action, value, seen[0] if seen else None
 
     def _object_for(self, node: int) -> ObjectEntry | None:
+        """Return the current object among those that the node may write, or None if there are none."""
         allowed = [entry for entry in self.objects if workload_of(entry).may_write(node, entry.name)]
-        return allowed[self._turn % len(allowed)] if allowed else None
+        return allowed[self._object_index % len(allowed)] if allowed else None
 
     async def _send(self, node: int, entry: ObjectEntry, draft: Draft) -> Complete | None:
-        """Return None if nothing was sent.  Each client stays on its node, because some workloads demand that."""
-        await self._clock.moment()
+        """Send one operation from an idle client, and return its completion.  Return None if nothing was sent."""
+        await self._clock.next_slot()
         clients = self._clock.run.clients
-        name = next((name for name in _clients_of(node) if not clients.is_busy(name)), None)
+        name = next((name for name in _client_names(node) if not clients.is_busy(name)), None)
         if name is None:
             return None
         client = clients.named(name)
         answered = client.answered = Future[Complete]()
         operation = PlannedOperation(clients.number(), self._clock.now(), name, node, entry.name, entry.type, *draft)
         client.offer([operation])
-        return await answered if client.busy else None  # a client sends no remove before it has read an element
+        return await answered if client.busy else None  # a client skips a remove until it has read an element
 
 
-def _clients_of(node: int) -> Iterator[str]:
-    first, spare = CLIENT_PREFIXES
-    yield f"{first}-n{node}"
-    yield from (f"{spare}-n{node}-{number}" for number in range(1, WAITING_MAX))
+def _client_names(node: int) -> Iterator[str]:
+    """Yield the names of a node's clients.  Each client stays on its node, because some workloads need that."""
+    main, spare = CLIENT_PREFIXES
+    yield f"{main}-n{node}"
+    yield from (f"{spare}-n{node}-{number}" for number in range(1, IN_FLIGHT_MAX))
 
 
 def _is_ok(answer: Complete | None) -> bool:
