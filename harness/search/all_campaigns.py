@@ -1,6 +1,7 @@
-"""Runs every campaign once, some also on real processes, and prints the verdicts and failures: `make campaign`.
+"""Runs one seed of every campaign, and prints the verdicts and failures: `knhk campaigns` and `make campaign`.
 
-Nothing else runs beside real nodes, so failures are shrunk after the last run.
+The campaigns run in the simulator first, and then a few of them on real nodes.  Failures are shrunk only after the
+last run, because shrinking would take the CPUs that real nodes need.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ import os
 import sys
 import time
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -39,7 +40,7 @@ from harness.support.output import record, say, say_table
 from harness.support.places import in_checkout
 
 REAL = ("baseline", "halves", "kills")
-"""The campaigns that also run on real processes, unless an option names others."""
+"""The campaigns that also run on real nodes, unless an option names others."""
 TIME_WAS_OVER = "the time of --for was over"
 NEXT = (
     "What to try next:",
@@ -48,10 +49,11 @@ NEXT = (
     "  ./knhk mutants reads_from_a_cache        a planted bug, and the check that finds it",
     "  make test                                the tests",
 )
+"""Hints for a newcomer.  They are printed after a successful run of the reference mesh in a checkout."""
 
 
 class Row(CampaignProgress):
-    """One seed of a campaign on one backend.  `last_run` is its run."""
+    """One row of the output: a campaign on one backend.  It has a single seed, whose result is `last_run`."""
 
     @property
     def name(self) -> str:
@@ -60,7 +62,7 @@ class Row(CampaignProgress):
 
     @property
     def verdict(self) -> str:
-        """The validity, and whether it is expected.  An expected "valid" stands alone, and "skipped" means no run."""
+        """The verdict as printed, such as "valid" or "invalid, as expected".  "skipped" means that there was no run."""
         run = self.last_run
         if run is None and self.error:
             return NOT_STARTED
@@ -84,43 +86,44 @@ def run_all(
     verbose: bool = False,
     named: bool = False,
 ) -> int:
-    """Run each campaign once with `seed`: `simulated` in the simulator, and `real` on local processes.
+    """Run the `simulated` and the `real` campaigns once with `seed`, and return the exit code.
 
-    Print each verdict when its run ends, then what was tested, then each distinct failure.  `verbose` adds a table
-    of all campaigns.  Return the exit code.  After `seconds`, simulated campaigns that still wait are left out, and
-    running ones are abandoned after a grace.  With such a limit, the first campaigns are those that together have each
-    checker and each kind of fault.  If the user has `named` the campaigns, each skipped one gets its reason.
+    Print each verdict when its run ends, then what was tested, and then each distinct failure.  `verbose` adds a table
+    of all campaigns.  If the user has `named` the campaigns, the output says why each skipped one was skipped.
+
+    After `seconds`, no further simulated campaign starts, and running ones are abandoned after a grace period.
     """
-    begun = time.monotonic()
-    until = begun + (seconds or inf)
+    started_at = time.monotonic()
+    deadline = started_at + (seconds or inf)
     cores = os.cpu_count() or 1
-    in_images = subject is not None and find_project().backend(subject) == "docker"
-    real_backend = "docker" if in_images else "local"
+    needs_docker = subject is not None and find_project().backend(subject) == "docker"
+    real_backend = "docker" if needs_docker else "local"
     in_simulator = [Row.of(path, where_to("sim", subject), [seed], named=named) for path in simulated]
     on_real_nodes = [Row.of(path, where_to(real_backend, subject), [seed], named=named) for path in real]
     rows = [*in_simulator, *on_real_nodes]
     runnable = [row for row in rows if row.seeds_left]
+    run_order = rows
     if seconds:
-        in_turn = [*broadest_first(in_simulator, seed), *broadest_first(on_real_nodes, seed)]
-    else:
-        in_turn = rows
-    totals = _run_rows(in_turn, cores, store, seconds=seconds, begun=begun)
+        run_order = [*broadest_first(in_simulator, seed), *broadest_first(on_real_nodes, seed)]
+    totals = _run_rows(run_order, cores, store, seconds=seconds, started_at=started_at)
 
     for row in runnable:
         if row.last_run is None and row.error is None and not row.result.lacking:
             row.result.lacking = [TIME_WAS_OVER]
     for row in rows:
-        _record_row(row)
+        _write_json_record(row)
     if verbose:
         say("")
-        say_table(("campaign", "what it shows", "verdict", "faults", "virtual s"), map(_cells, rows), numbers_from=3)
+        headings = ("campaign", "what it shows", "verdict", "faults", "virtual s")
+        say_table(headings, map(_table_cells, rows), numbers_from=3)
     totals.coverage.named = named
     totals.coverage.store(store, omissions(totals))
-    say("", *ending_lines(totals, [], store=None, verbose=verbose), f"time: {time.monotonic() - begun:.0f} s")
+    say("", *ending_lines(totals, [], store=None, verbose=verbose), f"time: {time.monotonic() - started_at:.0f} s")
     not_started = [row for row in rows if row.error]
     if in_checkout() and subject is None and totals.exit_code == EXIT_VALID:
         say("", *NEXT)
-    _print_failures(rows, cores, store, max(until - time.monotonic(), GRACE_S), verbose=verbose)
+    shrink_s = max(deadline - time.monotonic(), GRACE_S)
+    _shrink_and_print_failures(rows, cores, store, shrink_s, verbose=verbose)
     if not_started:
         say(*not_started[0].result.error, file=sys.stderr)
     if totals.unstored is not None:
@@ -128,40 +131,72 @@ def run_all(
     return totals.exit_code
 
 
-def _run_rows(rows: Sequence[Row], cores: int, store: Path, *, seconds: float | None, begun: float) -> SweepTotals:
-    """Run the campaigns, and print each verdict when its run ends.
+def broadest_first(rows: Sequence[Row], seed: int) -> list[Row]:
+    """Order the campaigns so that a time limit cuts off only what earlier campaigns have already tested.
 
-    The count before a verdict must reach its end.  So it counts seconds for the runs that `seconds` limits.
+    The user's own campaigns come first.  A greedy set cover follows: the next campaign is always the one that adds the
+    most checkers and kinds of faults.  The remaining campaigns keep their order.
+    """
+    ordered = [row for row in rows if not row.path.resolve().is_relative_to(CAMPAIGNS)]
+    bundled = [row for row in rows if row not in ordered]
+    would_add = {row: coverage_of(row, seed) for row in bundled if row.seeds_left}
+    while any(would_add.values()):
+        broadest = max(would_add, key=lambda row: len(would_add[row]))
+        added = would_add.pop(broadest)
+        would_add = {row: names - added for row, names in would_add.items()}
+        ordered.append(broadest)
+    return ordered + [row for row in rows if row not in ordered]
+
+
+def coverage_of(row: Row, seed: int) -> set[str]:
+    """Return the checkers and the kinds of faults that this seed would use, such as "checker convergence"."""
+    where = row.where
+    plan = plan_for(row.campaign, seed, where, source=row.path.name, outline=True)
+    plan = without_skipped(plan, skipped_faults(plan, where.backend, where.subject))
+    simulated = has_virtual_time(where.backend)
+    unavailable = {name for name, checker in CHECKERS.items() if checker.why_not(simulated=simulated)}
+    checkers = {f"checker {check.name}" for check in plan.checks if check.name not in unavailable}
+    faults = {f"fault {kind_named(name)}" for fault in plan.faults for name in capabilities_needed(fault)}
+    return checkers | faults
+
+
+def _run_rows(rows: Sequence[Row], cores: int, store: Path, *, seconds: float | None, started_at: float) -> SweepTotals:
+    """Run the campaigns, and print each verdict after a progress counter.
+
+    The counter normally counts runs, as in "[ 3/40]".  Under a time limit it would never reach its total, so for the
+    runs that `seconds` limits it counts seconds, as in "[12/60 s]".
     """
     runnable = [row for row in rows if row.seeds_left]
-    simulated = sum(has_virtual_time(row.where.backend) for row in runnable)
-    real = len(runnable) - simulated
-    real_at_once = max(1, cores // CORES_A_RUN)
-    in_simulator = f"{counted(simulated, 'campaign')} in the simulator, {cores} at a time"
-    on_real_nodes = f"{counted(real, 'campaign')} on real processes, {real_at_once} at a time"
+    simulated_count = sum(has_virtual_time(row.where.backend) for row in runnable)
+    real_count = len(runnable) - simulated_count
+    real_jobs = max(1, cores // CORES_A_RUN)
+    in_simulator = f"{counted(simulated_count, 'campaign')} in the simulator, {cores} at a time"
+    on_real_nodes = f"{counted(real_count, 'campaign')} on real processes, {real_jobs} at a time"
     limit = f": as many as begin within {seconds:g} s" if seconds else ""
-    if simulated:
+    if simulated_count:
         say(in_simulator + limit, on_real_nodes)
     else:
         say(in_simulator, on_real_nodes + limit)
     totals = SweepTotals()
     done = 0
-    total = real if seconds else len(runnable)
-    for row in simulated_then_real(rows, cores, real_at_once, store, totals, begun + (seconds or inf)):
+    total = real_count if seconds else len(runnable)
+    for row in simulated_then_real(rows, cores, real_jobs, store, totals, started_at + (seconds or inf)):
         if not isinstance(row, Row) or row.verdict == "skipped":
             continue
-        if seconds and (has_virtual_time(row.where.backend) or not simulated):
-            _say_verdict(row, f"[{min(time.monotonic() - begun, seconds):2.0f}/{seconds:.0f} s]")
+        limit_applies = has_virtual_time(row.where.backend) or not simulated_count
+        if seconds and limit_applies:
+            _print_verdict(row, f"[{min(time.monotonic() - started_at, seconds):2.0f}/{seconds:.0f} s]")
         else:
             done += 1
-            _say_verdict(row, f"[{done:2}/{total}]")
+            _print_verdict(row, f"[{done:2}/{total}]")
     return totals
 
 
-def _say_verdict(row: Row, number: str) -> None:
-    headline = f"{number} {row.name}: {row.verdict}"
-    details = [*row.result.error, *(earlier.line() for earlier in row.result.retried)]
-    if failed := row.result.shown:  # scripts read these lines, and an interrupt must not hide where the run is
+def _print_verdict(row: Row, counter: str) -> None:
+    headline = f"{counter} {row.name}: {row.verdict}"
+    details = [*row.result.error, *(attempt.line() for attempt in row.result.retried)]
+    # Print a failure's directory now, in case the user interrupts before the summary.  Scripts read these lines.
+    if failed := row.result.shown:
         if failed.main_anomaly:
             headline += f": {failed.main_anomaly}"
         details += failed.summary[:2]  # the outcome and the verdict
@@ -170,7 +205,7 @@ def _say_verdict(row: Row, number: str) -> None:
     say(headline, *(f"    {line}" for line in details))
 
 
-def _record_row(row: Row) -> None:
+def _write_json_record(row: Row) -> None:
     """Write the row's line of `--json`."""
     fields: dict[str, object] = {"campaign": row.path.stem, "backend": row.where.backend}
     if row.last_run:
@@ -182,34 +217,7 @@ def _record_row(row: Row) -> None:
     record(fields)
 
 
-def _print_failures(rows: Sequence[Row], jobs: int, store: Path, seconds: float, *, verbose: bool) -> None:
-    """Shrink the failures for `seconds`.  Of those that are the same, explain the smallest; with `verbose`, all."""
-    failed = [(row, run) for row in rows for run in row.result.unexpected]
-    shrinks: deque[Job] = deque()
-    for row, run in failed:
-        shrink = partial(explain, row.path, run, row.where, AT_ONCE_S)
-        shrinks.append(Job(row, [run.seed], shrink, then=row.result.smallest.extend))
-    list(search(Work([], jobs, store, shrinks=shrinks), Until(seconds)))
-    failed.sort(key=_smallest_first)
-    groups = [[failure] for failure in failed] if verbose else distinct(failed)
-    for (row, run), *others in reversed(groups):  # the smallest comes last, and so stays on the screen
-        say("", *(run.lines if verbose else run.summary))
-        if others:
-            say(f"the same anomaly is in: {_names(other for other, _ in others)}")
-        schedule = row.result.smallest or explain(row.path, run, row.where, shrink_s=0)
-        say(*schedule)
-
-
-def _smallest_first(failure: tuple[Row, SeedResult]) -> tuple[bool, float, str]:
-    row, run = failure
-    return run.validity == "unknown", smallest_size(run.kept), row.name
-
-
-def _names(rows: Iterable[Row]) -> str:
-    return ", ".join(row.name for row in rows)
-
-
-def _cells(row: Row) -> tuple[str, ...]:
+def _table_cells(row: Row) -> tuple[str, ...]:
     description = "; ".join(row.result.lacking) or row.campaign.shows
     if row.last_run is None:
         return row.name, description, row.verdict, "-", "-"
@@ -217,30 +225,26 @@ def _cells(row: Row) -> tuple[str, ...]:
     return row.name, description, row.verdict, f"{effective_faults} of {all_faults}", f"{row.last_run.virtual_s:.0f}"
 
 
-def broadest_first(campaigns: Sequence[Row], seed: int) -> list[Row]:
-    """Return first a few campaigns that together have each checker and each kind of fault, and then the others.
+def _shrink_and_print_failures(rows: Sequence[Row], jobs: int, store: Path, seconds: float, *, verbose: bool) -> None:
+    """Shrink the failures for `seconds`, and print the smallest of each group of duplicates.  `verbose` prints all."""
+    failures = [(row, run) for row in rows for run in row.result.unexpected]
+    shrinks: deque[Job] = deque()
+    for row, run in failures:
+        shrink = partial(explain, row.path, run, row.where, AT_ONCE_S)
+        shrinks.append(Job(row, [run.seed], shrink, then=row.result.smallest.extend))
+    list(search(Work([], jobs, store, shrinks=shrinks), Until(seconds)))
+    failures.sort(key=_smallest_first)
+    groups = [[failure] for failure in failures] if verbose else distinct(failures)
+    for (row, run), *duplicates in reversed(groups):  # the smallest comes last, and so stays on the screen
+        say("", *(run.lines if verbose else run.summary))
+        if duplicates:
+            names = ", ".join(duplicate.name for duplicate, _ in duplicates)
+            say(f"the same anomaly is in: {names}")
+        schedule = row.result.smallest or explain(row.path, run, row.where, shrink_s=0)
+        say(*schedule)
 
-    The user's own campaigns stay before those.  After them, the next campaign is always the one that adds the most.
-    The others keep their order.
-    """
-    first = [progress for progress in campaigns if not progress.path.resolve().is_relative_to(CAMPAIGNS)]
-    bundled = [progress for progress in campaigns if progress not in first]
-    untested = {progress: coverage_of(progress, seed) for progress in bundled if progress.seeds_left}
-    while any(untested.values()):
-        broadest = max(untested, key=lambda progress: len(untested[progress]))
-        added = untested.pop(broadest)
-        untested = {progress: tested - added for progress, tested in untested.items()}
-        first.append(broadest)
-    return first + [progress for progress in campaigns if progress not in first]
 
-
-def coverage_of(progress: CampaignProgress, seed: int) -> set[str]:
-    """Return the names of the checkers and of the kinds of faults in this seed of the campaign."""
-    where = progress.where
-    plan = plan_for(progress.campaign, seed, where, source=progress.path.name, outline=True)
-    plan = without_skipped(plan, skipped_faults(plan, where.backend, where.subject))
-    simulated = has_virtual_time(where.backend)
-    unable = {name for name, checker in CHECKERS.items() if checker.why_not(simulated=simulated)}
-    checkers = {f"checker {check.name}" for check in plan.checks if check.name not in unable}
-    faults = {f"fault {kind_named(name)}" for fault in plan.faults for name in capabilities_needed(fault)}
-    return checkers | faults
+def _smallest_first(failure: tuple[Row, SeedResult]) -> tuple[bool, float, str]:
+    """Return the sort key of a failure: by the size of its shrunk schedule, with unknown runs last."""
+    row, run = failure
+    return run.validity == "unknown", smallest_size(run.kept), row.name

@@ -1,4 +1,11 @@
-"""Judges stored histories with the current checkers: one, or all of a store on all processors."""
+"""Runs the current checkers on stored histories, for `knhk check`.  No node is started.
+
+`judge` checks one history, and `judge_all` checks all runs of a store in parallel.  So a new or fixed checker can
+judge old runs.
+
+A history may name a user's checker as `module:name`.  Importing that module runs code, and the history may come from
+someone else.  So the caller says by `Imports` which of these checkers may be imported.
+"""
 
 from __future__ import annotations
 
@@ -31,24 +38,29 @@ from harness.support.system import has_posix
 from harness.workers.pool import worker_pool
 
 Imports = Literal["none", "project", "all"]
+"""Which of the users' checkers that a history names may be imported.
+
+    none     none of them; their stored results are reused
+    project  those in the modules that the current project lists
+    all      all of them, also from the directories that the stored plan names
+"""
 
 
 class _AnyOptions(Options, frozen=True, forbid_unknown_fields=False):
-    pass
+    """Accepts and ignores the options of a checker that is not imported."""
 
 
 class Judged(NamedTuple):
-    """A stored run and its new verdict.  `error` says why the run could not be judged.
-
-    `before` is the validity that was stored with the run, or None if it cannot be compared.
-    """
+    """A stored run and its new verdict."""
 
     run: Path
     validity: Validity = "unknown"
     as_expected: bool = False
     anomalies: Sequence[str] = ()
     before: Validity | None = None
+    """The validity that was stored with the run.  None if there is none, or if other checkers were chosen this time."""
     error: str = ""
+    """Why the run could not be checked."""
 
     def line(self) -> str:
         """Return one line with the run and its new verdict, and with the stored validity if it differs."""
@@ -58,7 +70,7 @@ class Judged(NamedTuple):
 
 
 def stored_history(path: Path) -> History:
-    """Read a history.  Raises BadInput."""
+    """Read a history.  Raises BadInput if the file is unreadable, malformed or too large for the memory."""
     try:
         require_memory_for(path)
         return read_history(path)
@@ -67,85 +79,97 @@ def stored_history(path: Path) -> History:
     except OSError as error:
         raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
     except MemoryError:
-        pass  # the end of this block frees the events
+        pass  # raise outside this block, where the traceback no longer keeps the events in memory
     raise BadInput(str(path), "", NO_MEMORY)
 
 
 def judge(path: Path, names: Sequence[str] = (), *, imports: Imports = "none") -> tuple[History, Verdict]:
-    """Read a history and judge it with the checkers in `names`, or else with those of its run.  Raises BadInput.
+    """Read a history, and return it with a new verdict.  Raises BadInput.
 
-    `imports` says which of the users' checkers that the run names may be imported.  With "none", their stored results
-    stand.  A checker in `names` is always imported.
+    `names` are the checkers to run.  The default is those that the history lists.  A user's checker in `names` is
+    always imported, whatever `imports` says.
     """
     history = stored_history(path)
     problem = contradiction(history.header)
     if problem is not None:
         raise BadInput(str(path), "header", problem)
-    with suppress(BadInput):  # earlier releases stored a failure of the harness only in the verdict
+    # If the harness itself failed, the stored verdict stands.  Earlier releases did not record that in the history.
+    with suppress(BadInput):
         stored = read_verdict(path.parent)
-        topics = {remark.topic for found in stored.results if found.checker == "run" for remark in found.remarks}
-        if path.name == HISTORY and "harness-failed" in topics:
+        if path.name == HISTORY and _reports_harness_failure(stored):
             return history, stored
     try:
-        return history, check(history, names=list(names) or None, custom=_custom(history, path, names, imports))
+        custom = _custom_checkers(history, path, names, imports)
+        return history, check(history, names=list(names) or None, custom=custom)
     except ValueError as error:
         raise BadInput(str(path), "header", str(error)) from None
 
 
-def _custom(history: History, path: Path, names: Sequence[str], imports: Imports) -> dict[str, Checker]:
+def _reports_harness_failure(verdict: Verdict) -> bool:
+    remarks = [remark for result in verdict.results if result.checker == "run" for remark in result.remarks]
+    return any(remark.topic == "harness-failed" for remark in remarks)
+
+
+def _custom_checkers(history: History, path: Path, names: Sequence[str], imports: Imports) -> dict[str, Checker]:
+    """Return the users' checkers that `judge` needs, by their `module:name`."""
     header = history.header
-    wanted = list(filter(is_reference, names or [entry.name for entry in header.checks]))
+    all_names = names or [entry.name for entry in header.checks]
+    wanted = [name for name in all_names if is_reference(name)]
     if not wanted:
         return {}
     if imports == "none" and not names:
         results = read_verdict(path.parent).results if path.with_name(VERDICT).is_file() else []
-        return {found.checker: _stored(found) for found in results if found.checker in wanted}
+        return {result.checker: _checker_returning(result) for result in results if result.checker in wanted}
     project = find_project()
-    folders = [*project.folders, *([project.subject.parent] if project.subject else [])]
+    folders = list(project.folders)
+    if project.subject:
+        folders.append(project.subject.parent)
     search_in(folder.resolve() for folder in folders)
-    if imports == "all":  # only here does the run choose a directory
+    if imports == "all":  # the only case in which the stored run decides where code is imported from
         search_in(header.plan.get("python_path", ()))
     elif not names:
         wanted = [name for name in wanted if name.partition(":")[0] in project.modules]
     return checkers_named(wanted, str(path))
 
 
-def _stored(result: CheckResult) -> Checker:
+def _checker_returning(result: CheckResult) -> Checker:
+    """Return a stand-in for a checker that is not imported.  It always gives the stored `result`."""
     return Checker(
         result.checker, lambda evidence, options: result, options=_AnyOptions, traits=result.traits or Traits()
     )
 
 
 def expected(history: History) -> Expect:
-    """The verdict that the campaign of a history expects."""
+    """Return the verdict that the campaign of a history expects."""
     return msgspec.convert(history.header.plan.get("expect", {}), Expect)
 
 
 def judge_all(store: Path, names: Sequence[str], *, jobs: int, imports: Imports = "project") -> Iterator[Judged]:
-    """Judge every run below `store` in `jobs` processes, but not the runs of smallest schedules.
+    """Check every run below `store` in `jobs` processes.  Raises BadInput if there is no run.
 
-    `names` are the checkers.  Without names, each run has its own.  Raises BadInput if there is no run.
+    `names` and `imports` are as for `judge`.  The shrunk copy that a failed run has in its directory is skipped.
     """
     paths = [path for path in sorted(store.rglob(HISTORY)) if path.parent.name != SMALLEST]
     require(bool(paths), str(store), "", f"is no run's directory, and has none with {HISTORY} below it")
-    if not has_posix():  # our pool needs signals
-        judged = (_judge_one(path, names, imports) for path in paths)
+    if not has_posix():  # the worker pool needs POSIX signals
+        judged = (_judge_run(path, names, imports) for path in paths)
         yield from progress(judged, total=len(paths), what="check")
         return
     with worker_pool(jobs) as pool:
-        results = pool.map(_judge_one, paths, repeat(tuple(names)), repeat(imports), chunksize=4)
+        results = pool.map(_judge_run, paths, repeat(tuple(names)), repeat(imports), chunksize=4)
         yield from progress(results, total=len(paths), what="check")
 
 
-def _judge_one(path: Path, names: Sequence[str], imports: Imports) -> Judged:
+def _judge_run(path: Path, names: Sequence[str], imports: Imports) -> Judged:
+    """Check one run.  Bad input becomes part of the result, so that one broken run does not stop the others."""
     try:
         history, verdict = judge(path, names, imports=imports)
-        stored = path.with_name(VERDICT)
+        verdict_file = path.with_name(VERDICT)
         before = None
-        if stored.is_file() and not names:
-            before = read_verdict_file(stored).validity
+        if verdict_file.is_file() and not names:
+            before = read_verdict_file(verdict_file).validity
     except BadInput as error:
         return Judged(path.parent, error=str(error))
-    # The expected verdict is that of all checkers together.
+    # The campaign's expected verdict is about all its checkers together.  A selection of checkers must simply pass.
     as_expected = verdict.validity == "valid" if names else meets(expected(history), verdict)
     return Judged(path.parent, verdict.validity, as_expected, failing_anomalies(verdict), before)

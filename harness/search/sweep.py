@@ -1,4 +1,8 @@
-"""Runs given seeds of campaigns, and explains the runs with an unexpected verdict."""
+"""Runs a given list of seeds, and explains a failed run by its smallest schedule.
+
+The pytest plugin, `knhk mutants` and `knhk campaigns` use these functions, because they know their seeds in advance.
+`timed_sweep.py` is for searches that choose their own seeds.
+"""
 
 from __future__ import annotations
 
@@ -39,10 +43,11 @@ def sweep_campaign(
     named: bool = False,
     project: Project | None = None,
 ) -> SweepResult:
-    """Run `seeds` of the campaign at `path`, and add them to `coverage` and `ledger`.  Raises BadInput.
+    """Run `seeds` of the campaign at `path`, and add the runs to `coverage` and `ledger`.  Raises BadInput.
 
-    With `until_caught`, stop at the first unexpected verdict that is not unknown.  With `shrink_s`, search so long for
-    the smallest schedule of the first unexpected run with an anomaly.
+    With `until_caught`, stop at the first failure, which is an unexpected verdict other than unknown.  With
+    `shrink_s`, spend that many seconds on shrinking the first unexpected run that has an anomaly.  `named` says that
+    the user has asked for this campaign by its name.
     """
     work = Work(
         [CampaignProgress.of(path, where, seeds, named=named)],
@@ -62,32 +67,36 @@ def sweep_campaign(
 
 def simulated_then_real(
     campaigns: Sequence[CampaignProgress],
-    simulated: int,
-    real: int,
+    simulated_jobs: int,
+    real_jobs: int,
     store: Path | None,
     totals: SweepTotals,
-    until: float = inf,
+    deadline: float = inf,
 ) -> Iterator[CampaignProgress]:
-    """Run `simulated` runs at a time in the simulator.  Then real nodes have the machine alone, `real` runs at a time.
+    """Run the simulated campaigns, and then those on real nodes.  Yield each campaign when it has ended.
 
-    No simulated run begins after the monotonic time `until`.  If all runs are real, `until` limits those.
+    The two never overlap, because the simulator would take the CPUs that real nodes need.  No simulated run starts
+    after `deadline`, which is a monotonic time.  The deadline applies to real runs only if no simulated run has begun.
     """
     in_simulator = [progress for progress in campaigns if has_virtual_time(progress.where.backend)]
     on_real_nodes = [progress for progress in campaigns if not has_virtual_time(progress.where.backend)]
-    yield from search(Work(in_simulator, simulated, store, totals), _until_time(until))
+    yield from search(Work(in_simulator, simulated_jobs, store, totals), _until_deadline(deadline))
     if any(progress.seeds_begun for progress in campaigns):
-        until = inf
-    yield from search(Work(on_real_nodes, real, store, totals), _until_time(until))
+        deadline = inf
+    yield from search(Work(on_real_nodes, real_jobs, store, totals), _until_deadline(deadline))
 
 
-def _until_time(monotonic: float) -> Until:
-    return Until(max(0.001, monotonic - time.monotonic()))
+def _until_deadline(deadline: float) -> Until:
+    return Until(max(0.001, deadline - time.monotonic()))
 
 
 def one_seed_each(
     runs: Sequence[tuple[Path, RunTarget]], *, seed: int, simulated: int, real: int, store: Path | None
 ) -> Iterator[tuple[int, SeedResult]]:
-    """Run each campaign in `runs` once.  Yield (index in `runs`, result) as each run ends.  Raises BadInput."""
+    """Run each campaign in `runs` once.  Yield (index in `runs`, result) as each run ends.  Raises BadInput.
+
+    `simulated` and `real` are the numbers of parallel jobs in the simulator and on real nodes.
+    """
     campaigns = [CampaignProgress.of(path, where, [seed]) for path, where in runs]
     for progress in simulated_then_real(campaigns, simulated, real, store, SweepTotals()):
         if progress.error is not None:
@@ -97,16 +106,24 @@ def one_seed_each(
 
 
 def explain(path: Path, result: SeedResult, where: RunTarget, shrink_s: float) -> list[str]:
-    """Search for the smallest schedule that shows an anomaly of `result`.  The last line repeats the failure."""
+    """Shrink a failed run of the campaign at `path` for `shrink_s` seconds, and return its schedule as lines of text.
+
+    If `shrink_s` is 0, or if no smaller schedule is found, the lines show the whole schedule.  The last line has the
+    command that reproduces the failure.
+    """
     campaign = read_campaign(path)
     plan = plan_for(campaign, result.seed, where, source=path.name)
-    beside = Path(result.kept) if result.kept is not None else None
-    if beside is not None and result.compared_s:  # the stored run may lack the faults of an accepted bug
+    directory = Path(result.kept) if result.kept is not None else None
+    if directory is not None and result.compared_s:
+        # The comparison with accepted bugs may have stored a variant of the plan, without the faults of such a bug.
         with suppress(BadInput):
-            plan = read_plan(beside / PLAN)
-    found = find_smallest(plan, result.anomalies, where=where, beside=beside, budget_s=shrink_s) if shrink_s else None
-    lines = found_lines(found) if found else unshrunk_lines(plan, beside, where)
-    repeat = lines.pop() if lines[-1].startswith(REPEAT) else f"{REPEAT}{run_command(path, result.seed, where)}"
+            plan = read_plan(directory / PLAN)
+    smallest = None
+    if shrink_s:
+        smallest = find_smallest(plan, result.anomalies, where=where, beside=directory, budget_s=shrink_s)
+    lines = found_lines(smallest) if smallest else unshrunk_lines(plan, directory, where)
+    has_command = lines[-1].startswith(REPEAT)
+    command_line = lines.pop() if has_command else f"{REPEAT}{run_command(path, result.seed, where)}"
     if campaign.is_bundled:
-        lines += give_up_lines(where.subject, result.claims_broken, found.outcome.plan if found else None)
-    return [*lines, repeat]
+        lines += give_up_lines(where.subject, result.claims_broken, smallest.outcome.plan if smallest else None)
+    return [*lines, command_line]

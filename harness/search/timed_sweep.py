@@ -1,23 +1,27 @@
-"""Runs ever new seeds of many campaigns until a time is over, or for a number of runs: `sweep --for`,
-`sweep --runs` and the nightly run.
+"""Runs new seeds of many campaigns until a limit is reached: `sweep --for`, `sweep --runs` and the nightly run.
 
-`turns` decides which campaign is next, and `loop` how many seeds it gets.  Each campaign counts its seeds upwards from
-the first seed, and leaves out those that have a verdict in the store.  So the next sweep into that store goes on with
-other seeds.  A seed that was only counted as the duplicate of a failure runs again once that failure is closed.  But
-`--runs` makes the same runs with any store: see `run_list`.
+`sweep_for` takes these steps:
 
-A sweep that names no campaign first repeats the subject's known failures (`known_failures`).  Of several shards, only
-the first tests the corpus.  Each tests the failures of its own store, because the others may not have them.
+1. If the user has named no campaign, it replays the subject's known failures: those of the corpus, and those that
+   earlier sweeps have left in the store (`known_bugs/`).
+2. If a claim can only be tested in real time, it runs that claim's campaign once on real nodes.
+3. It searches.  First comes the *opening*, which has a short run for each claim of the subject.  `scheduling/` chooses
+   the campaigns, and `loops/` runs them.  Meanwhile, `Triage` shrinks and stores the failures.
+4. If the limit was too low for the opening, it works out a limit to recommend.
 
-A run with the expected verdict leaves one line in the store.  `triage` decides which failures are shrunk and kept,
-while the sweep goes on.  On real nodes, every repeated try is kept, too.
+Each campaign counts its seeds upwards from the first seed, and skips those that have a verdict in the store.  So the
+next sweep into that store tries other seeds.  A seed that was only counted as the duplicate of a failure runs again
+once that failure is closed.  `--runs` ignores the store's seeds, and always makes the same runs: see `RunList`.
+
+A simulated run that passes leaves only one line in the store.  On real nodes, every retried attempt is stored, too.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from math import ceil, inf
 from pathlib import Path
 from typing import NamedTuple
@@ -39,9 +43,10 @@ from harness.search.failures.triage import Triage, store_and_shrink
 from harness.search.known_bugs.known_failures import KnownFailures, ReproducedFailure
 from harness.search.known_bugs.replay_corpus import replay_corpus
 from harness.search.known_bugs.replay_stored import replay_stored
-from harness.search.scheduling.feedback import Scheduler
+from harness.search.scheduling.feedback import FeedbackScheduler
+from harness.search.scheduling.opening import opening_has_ended, unfinished_opening
 from harness.search.scheduling.partial_fault_seeds import PartialFaultSeeds
-from harness.search.scheduling.scheduler import in_opening, opening_has_ended, takes_single_seeds, unfinished_opening
+from harness.search.scheduling.scheduler import takes_single_seeds
 from harness.search.scheduling.shard import UNSHARDED, Shard
 from harness.search.search import search
 from harness.search.seeds.seed import SeedResult
@@ -52,48 +57,52 @@ from harness.support.output import say
 from harness.workers.room import processors
 
 LARGE_S = 60.0
-"""A large campaign that was not named begins no run in the last LARGE_S, so that the sweep ends in time."""
-OPENING_MARGIN = 1.5
-KNOWN_SHARE = 0.25
-"""The known failures get this share of the time.  If they need more, the sweep takes longer."""
+"""A large campaign that the user has not named starts no run in the last LARGE_S, so that the sweep ends in time."""
+OPENING_SAFETY_FACTOR = 1.5
+"""The estimated time of the opening's missing runs is multiplied by this, because the estimate is rough."""
+KNOWN_FAILURES_SHARE = 0.25
+"""The share of `--for` that replaying known failures may use.  If that takes longer, the sweep takes longer."""
 
 
 @dataclass
 class SweepOptions:
-    """The campaigns of a timed sweep, and its workers: `jobs` processes, or those of the scheduler at `dask`.
-
-    With `jobs` None, the machine decides.  `with_large` adds the large campaigns in the simulator.  With
-    `must_test_claims`, no campaign was named, and the sweep must test the subject's claims.  `obstacles` says why other
-    campaigns cannot run.  `watch` is called about once a second.
-    """
+    """What a timed sweep runs, and on which workers."""
 
     campaigns: Sequence[tuple[Campaign, RunTarget]]
     jobs: int | None = 1
-    gives_way: bool = False
+    """The number of worker processes.  None means as many as suit the machine."""
     dask: str | None = None
+    """The address of a Dask scheduler, whose workers then run the seeds."""
     with_large: bool = False
+    """Whether to add the bundled campaigns with large clusters.  They run only in the simulator."""
     must_test_claims: bool = False
+    """Whether the sweep can pass only if it has tested the subject's claims.  True if no campaign was named."""
     watch: Callable[[], None] | None = None
+    """Called about once a second."""
     obstacles: Mapping[str, str] = field(default_factory=dict)
+    """The campaigns that cannot run here, each with the reason.  They are not in `campaigns`."""
     named: bool = False
+    """Whether the user has named the campaigns."""
     already_run: Collection[str] = ()
-    """The campaigns that the opening leaves to another part of a nightly run."""
+    """The campaigns to leave out of the opening, because another part of the nightly run has them."""
     real_time_campaigns: Sequence[tuple[Campaign, RunTarget]] = ()
-    """Beside simulated campaigns: those that get one seed on real nodes, before the simulator fills the machine."""
+    """The campaigns that get one seed on real nodes, before the simulator takes all CPUs."""
     earlier: Sequence[ReproducedFailure] = ()
-    """The failures of earlier searches that the store has, and that still show."""
+    """The failures of earlier searches in the store that the caller has already reproduced."""
     runs: int | None = None
-    """With a number of runs, the time of the sweep is infinite."""
+    """The number of `--runs`.  The time of such a sweep is infinite."""
     shard: Shard = UNSHARDED
     next_listed_seeds: Mapping[str, int] = field(default_factory=dict)
-    """By backend, the seed of `partial-faults` at which the last nightly run has stopped."""
+    """By backend, the seed of the campaign `partial-faults` at which the last nightly run has stopped."""
 
 
 class KnownFailureScope(NamedTuple):
-    """`subject` is a subject file.  With `only_backend`, its failures on other real backends are left out."""
+    """Which known failures a sweep replays."""
 
     subject: Path | None
+    """The subject file, or None for the reference mesh."""
     only_backend: str | None = None
+    """If set, failures on other real backends are skipped."""
 
 
 def sweep_for(
@@ -106,60 +115,51 @@ def sweep_for(
     until_caught: bool = False,
     known_failure_scope: KnownFailureScope | None = None,
 ) -> SweepTotals:
-    """Run new seeds of the campaigns until the time is over, or until Ctrl-C.  `keep_all` stores every run.
+    """Run new seeds of the campaigns for `seconds`, or until Ctrl-C, and return the totals.
 
-    With `known_failure_scope`, the known failures of that subject come first.
+    `keep_all` stores every run, and `until_caught` stops at the first failure.  Known failures are replayed only if
+    `known_failure_scope` is given.
     """
-
-    def with_new_seeds(campaign: Campaign, where: RunTarget, min_budget_s: float = 0.0) -> CampaignProgress:
-        stored_seeds = seeds_in_store.of(campaign.name) if seeds_in_store is not None else set()
-        seeds = (seed for seed in options.shard.own_seeds(first_seed) if seed not in stored_seeds)
-        resumed_at = options.next_listed_seeds.get(where.backend)
-        walk = PartialFaultSeeds.of(campaign, where, first_seed, resumed_at=resumed_at)
-        return CampaignProgress(
-            campaign,
-            where,
-            seeds if walk is None else walk.seeds(options.shard, without=stored_seeds),
-            named=options.named,
-            min_budget_s=min_budget_s,
-            stored_runs=len(stored_seeds),
-            partial_fault_seeds=walk,
-        )
-
-    earlier = list(options.earlier)
     totals = SweepTotals(runs_asked=options.runs)
+    counts_runs = options.runs is not None
     totals.ledger.shard = options.shard.label
-    is_counted = totals.ledger.counts_runs = options.runs is not None
-    given_s = seconds
-    triage = Triage(
-        totals, store, ShrinkTime(inf, options.jobs or processors()), keep_all=keep_all, counts_work=is_counted
-    )
+    totals.ledger.counts_runs = counts_runs
+    shrink_time = ShrinkTime(inf, options.jobs or processors())
+    triage = Triage(totals, store, shrink_time, keep_all=keep_all, counts_work=counts_runs)
+    earlier_failures = list(options.earlier)
     campaigns: list[CampaignProgress] = []
+    search_s = seconds  # what the steps before the search leave of the time
     try:
         totals.ledger.merge(ledger_before_runs(options))
         if known_failure_scope is not None:
-            begun = time.monotonic()
-            earlier += _repeat_known(
-                known_failure_scope, store, totals, options.shard, until=begun + seconds * KNOWN_SHARE
+            started_at = time.monotonic()
+            budget_s = seconds * KNOWN_FAILURES_SHARE
+            earlier_failures += _replay_known_failures(
+                known_failure_scope, store, totals, options.shard, until=started_at + budget_s
             )
-            seconds -= min(time.monotonic() - begun, seconds * KNOWN_SHARE)
-        open_failures = {failing.stored.fingerprint for failing in earlier}
-        seeds_in_store = None if is_counted else SeedsRun(store, open_failures)
+            search_s -= min(time.monotonic() - started_at, budget_s)
+
+        open_fingerprints = {failure.stored.fingerprint for failure in earlier_failures}
+        seeds_in_store = None if counts_runs else SeedsRun(store, open_fingerprints)
+        with_new_seeds = partial(_with_new_seeds, options=options, first_seed=first_seed, seeds_in_store=seeds_in_store)
         campaigns = [with_new_seeds(campaign, where) for campaign, where in options.campaigns]
-        if campaigns and options.with_large and seconds > LARGE_S:
+        if campaigns and options.with_large and search_s > LARGE_S:
             large_campaigns = _large_campaigns(campaigns[0].where, totals)
             campaigns += [with_new_seeds(campaign, where, min_budget_s=LARGE_S) for campaign, where in large_campaigns]
-        _choose_opening(campaigns, totals.ledger, options)
-        for failure in earlier:
+        _mark_opening(campaigns, totals.ledger, options)
+        for failure in earlier_failures:
             triage.add_earlier_failure(failure, next(iter(campaigns), None))
-        real = [with_new_seeds(campaign, where) for campaign, where in options.real_time_campaigns]
-        if real and options.shard.is_first and not (until_caught and _has_failed(totals)):
-            seconds = max(seconds - _run_once(real, triage), seconds / 2)
+
+        on_real_nodes = [with_new_seeds(campaign, where) for campaign, where in options.real_time_campaigns]
+        if on_real_nodes and options.shard.is_first and not (until_caught and _has_failed(totals)):
+            real_s = _run_one_seed_each(on_real_nodes, triage)
+            search_s = max(search_s - real_s, search_s / 2)
         if until_caught and _has_failed(totals):
             totals.ledger.ended_by_failure = True
             return totals
-        totals.spent_before_s = 0.0 if is_counted else given_s - seconds
-        triage.shrink_time.ends_at = time.monotonic() + seconds
+
+        totals.spent_before_s = 0.0 if counts_runs else seconds - search_s
+        triage.shrink_time.ends_at = time.monotonic() + search_s
         if until_caught:
             triage.jobs_at_end = options.jobs or processors()
         work = _TimedSweepWork(
@@ -169,32 +169,57 @@ def sweep_for(
             totals,
             keep_all=keep_all,
             dask=options.dask,
-            gives_way=options.gives_way,
             watch=options.watch,
             shard=options.shard,
             first_seed=first_seed,
             triage=triage,
         )
-        list(
-            search(work, Until(seconds, failure_ends="search" if until_caught else "nothing", runs=_own_runs(options)))
-        )
+        until = Until(search_s, failure_ends="search" if until_caught else "nothing", runs=_run_limit(options))
+        list(search(work, until))
     except KeyboardInterrupt:
         totals.ledger.interrupted = True
     finally:
         triage.close()
     if not totals.ledger.ended_by_failure:
-        totals.opening_left = unfinished_opening(campaigns)
-        totals.opening_spent_s = sum(progress.first_run_work_s for progress in campaigns if in_opening(progress))
-        if options.runs is not None:
-            opening_runs = sum(map(in_opening, campaigns))
-            totals.ledger.more_time = runs_option(2 * max(options.runs, opening_runs))
-        elif totals.opening_left:
-            totals.ledger.more_time = for_option(totals.spent_before_s + estimate_opening_s(totals, seconds))
+        _recommend_limit(totals, campaigns, search_s)
     return totals
 
 
-def _own_runs(options: SweepOptions) -> float:
-    """In the simulator, each shard goes through the whole list.  Real runs have no such list, so shards divide them."""
+def _with_new_seeds(
+    campaign: Campaign,
+    where: RunTarget,
+    *,
+    options: SweepOptions,
+    first_seed: int,
+    seeds_in_store: SeedsRun | None,
+    min_budget_s: float = 0.0,
+) -> CampaignProgress:
+    """Return the campaign with an endless supply of seeds: those of this shard that the store does not have."""
+    stored_seeds = seeds_in_store.of(campaign.name) if seeds_in_store is not None else set()
+    resumed_at = options.next_listed_seeds.get(where.backend)
+    partial_fault_seeds = PartialFaultSeeds.of(campaign, where, first_seed, resumed_at=resumed_at)
+    seeds: Iterator[int]
+    if partial_fault_seeds is None:
+        seeds = (seed for seed in options.shard.own_seeds(first_seed) if seed not in stored_seeds)
+    else:
+        seeds = partial_fault_seeds.seeds(options.shard, without=stored_seeds)
+    return CampaignProgress(
+        campaign,
+        where,
+        seeds,
+        named=options.named,
+        min_budget_s=min_budget_s,
+        stored_runs=len(stored_seeds),
+        partial_fault_seeds=partial_fault_seeds,
+    )
+
+
+def _run_limit(options: SweepOptions) -> float:
+    """Return the limit of `--runs` for this shard.
+
+    In the simulator, each shard goes through the same full list of runs, and picks its own.  Real runs have no such
+    list, so the shards divide the number.
+    """
     if options.runs is None:
         return inf
     is_simulated = all(has_virtual_time(where.backend) for _, where in options.campaigns)
@@ -205,18 +230,15 @@ def _has_failed(totals: SweepTotals) -> bool:
     return totals.has_failure or any(check.result == "failed" for check in totals.ledger.checks)
 
 
-def _repeat_known(
-    known_failure_scope: KnownFailureScope, store: Path, totals: SweepTotals, shard: Shard, *, until: float
+def _replay_known_failures(
+    scope: KnownFailureScope, store: Path, totals: SweepTotals, shard: Shard, *, until: float
 ) -> list[ReproducedFailure]:
-    """Repeat the corpus and the failures of `store`, also those of the nightly runs in it."""
+    """Replay the corpus and the failures in `store`, and return the stored failures that still reproduce.
+
+    Only the first shard replays the corpus.  Each shard replays its own store, which the others may not have.
+    """
     known = KnownFailures(
-        find_project(),
-        known_failure_scope.subject,
-        store,
-        totals.ledger,
-        totals.coverage,
-        until,
-        known_failure_scope.only_backend,
+        find_project(), scope.subject, store, totals.ledger, totals.coverage, until, scope.only_backend
     )
     if shard.is_first:
         totals.known += replay_corpus(known).terminal_lines()
@@ -227,34 +249,41 @@ def _repeat_known(
     return known.reproduced
 
 
-def _run_once(campaigns: Sequence[CampaignProgress], triage: Triage) -> float:
-    """Run one seed of each campaign to its end, however short the sweep is.  Return the time taken."""
-    begun = triage.shrink_time.ends_at = time.monotonic()
+def _run_one_seed_each(campaigns: Sequence[CampaignProgress], triage: Triage) -> float:
+    """Run one seed of each campaign to its end, however short the sweep is.  Return the seconds taken."""
+    started_at = time.monotonic()
+    triage.shrink_time.ends_at = started_at
     for progress in campaigns:
         progress.seeds_left = 1
         say(f"{progress.name} runs first, on {progress.where.backend}: the simulator measures only waits")
     work = _TimedSweepWork(campaigns, 1, triage.store, triage.totals, keep_all=triage.keep_all, triage=triage)
     list(search(work, Until()))
-    return time.monotonic() - begun
+    return time.monotonic() - started_at
 
 
 def real_time_campaigns_of(campaigns: Sequence[tuple[Campaign, RunTarget]]) -> list[tuple[Campaign, RunTarget]]:
-    """Return those of the simulated campaigns that a claim needs in real time, if this machine can run them so."""
-    found = []
+    """Return the simulated campaigns that must also run on local processes, if this machine can run them there.
+
+    Claims about latency and tick budgets need such a run, because computing takes no virtual time.
+    """
+    selected = []
     for campaign, where in campaigns:
         is_needed = any(claim.needs.real_time and campaign.name in claim.runs for claim in claims_of(where.subject))
         if not (is_needed and campaign.is_bundled and has_virtual_time(where.backend)):
             continue
-        real = replace(where, backend="local")
-        if not BACKENDS[real.backend].setup_obstacle(where.subject) and not campaign_obstacles(
-            campaign, real, source=campaign.name
-        ):
-            found.append((campaign, real))
-    return found
+        local = replace(where, backend="local")
+        if BACKENDS[local.backend].setup_obstacle(where.subject):
+            continue
+        if not campaign_obstacles(campaign, local, source=campaign.name):
+            selected.append((campaign, local))
+    return selected
 
 
 def ledger_before_runs(options: SweepOptions) -> Ledger:
-    """Return the ledger with the campaigns and claims of a sweep.  Raises BadInput."""
+    """Return a ledger without runs, which lists the campaigns and the claims that the sweep should test.
+
+    The ledger later adds up the runs, and decides the sweep's result.  Raises BadInput.
+    """
     ledger = Ledger()
     for campaign, _ in options.campaigns:
         ledger.expect(campaign.name)
@@ -263,45 +292,57 @@ def ledger_before_runs(options: SweepOptions) -> Ledger:
     if not options.must_test_claims:
         return ledger
     ledger.must_test_claims = True
-    by_backend = {where.backend: where for _, where in options.campaigns}
-    for where in by_backend.values():
-        runnable = {campaign.name: campaign for campaign, there in options.campaigns if there.backend == where.backend}
-        ledger.expect_claims(claims_to_test(where, runnable, options.obstacles))
+    targets = {where.backend: where for _, where in options.campaigns}
+    for backend, target in targets.items():
+        runnable = {campaign.name: campaign for campaign, where in options.campaigns if where.backend == backend}
+        ledger.expect_claims(claims_to_test(target, runnable, options.obstacles))
     for campaign, where in options.real_time_campaigns:
-        there = claims_to_test(where, {campaign.name: campaign}, options.obstacles)
-        ledger.expect_claims({name: claim for name, claim in there.items() if campaign.name in claim.runs})
+        claims = claims_to_test(where, {campaign.name: campaign}, options.obstacles)
+        ledger.expect_claims({name: claim for name, claim in claims.items() if campaign.name in claim.runs})
     return ledger
 
 
-def _choose_opening(campaigns: Sequence[CampaignProgress], ledger: Ledger, options: SweepOptions) -> None:
-    """The opening has the short runs of the claims, and the user's campaigns that ask for it."""
-    of_claims = {run for claim in ledger.claims.values() for run in claim.runs}.difference(options.already_run)
+def _mark_opening(campaigns: Sequence[CampaignProgress], ledger: Ledger, options: SweepOptions) -> None:
+    """Set `in_opening` for the bundled campaigns that test a claim, and for others whose file asks for it."""
+    testing_claims = {name for claim in ledger.claims.values() for name in claim.runs}.difference(options.already_run)
     for progress in campaigns:
         campaign = progress.campaign
         if campaign.is_bundled and ledger.claims:
-            progress.in_opening = campaign.name in of_claims
+            progress.in_opening = campaign.name in testing_claims
         else:
             progress.in_opening = campaign.fit.opening
 
 
+def _recommend_limit(totals: SweepTotals, campaigns: Sequence[CampaignProgress], search_s: float) -> None:
+    """Record which campaigns of the opening had no run, and which `--for` or `--runs` would be enough."""
+    totals.opening_left = unfinished_opening(campaigns)
+    if totals.runs_asked is not None:
+        opening_runs = sum(progress.in_opening for progress in campaigns)
+        totals.ledger.more_time = runs_option(2 * max(totals.runs_asked, opening_runs))
+    elif totals.opening_left:
+        totals.ledger.more_time = for_option(totals.spent_before_s + estimate_opening_s(totals, search_s))
+
+
 def estimate_opening_s(totals: SweepTotals, seconds: float) -> float:
-    """Return a time in which the opening would end.  The runs that it has had in `seconds` give only a rough pace."""
-    return max(seconds * 1.5, seconds + OPENING_MARGIN * sum(totals.opening_left.values()))
+    """Return a generous estimate of the time that the whole opening needs, if it has not ended in `seconds`."""
+    missing_s = sum(totals.opening_left.values())
+    return max(seconds * 1.5, seconds + OPENING_SAFETY_FACTOR * missing_s)
 
 
 def for_option(seconds: float) -> str:
-    """Round up to a time that a person would choose."""
+    """Return an option such as "--for 40s" or "--for 2m", rounded up to a time that a person would choose."""
     if seconds <= 50:
         return f"--for {10 * ceil(seconds / 10)}s"
     return f"--for {ceil(seconds / 60)}m"
 
 
 def runs_option(runs: float) -> str:
+    """Return an option such as "--runs 70", rounded up to a multiple of ten."""
     return f"--runs {10 * ceil(runs / 10)}"
 
 
 def _large_campaigns(where: RunTarget, totals: SweepTotals) -> list[tuple[Campaign, RunTarget]]:
-    """Return the large campaigns that can run, and note the others as skipped.  Real nodes get none."""
+    """Return the large campaigns that can run, and record the others as skipped.  Real nodes get none."""
     if not has_virtual_time(where.backend) or not where.subject.kind.large_campaigns:
         return []
     runnable, skipped = runnable_campaigns(large().values(), where)
@@ -314,7 +355,10 @@ def _large_campaigns(where: RunTarget, totals: SweepTotals) -> list[tuple[Campai
 def campaigns_to_sweep(
     paths: Iterable[Path], where: RunTarget, dask: str | None
 ) -> tuple[list[tuple[Campaign, RunTarget]], list[tuple[str, str]]]:
-    """Return what `runnable_campaigns` does.  For real nodes on dask, return all, because the workers decide."""
+    """Read the campaigns.  Return those that can run, and (name, reason) for each of the others.
+
+    For real nodes on Dask, all count as runnable, because only the workers know what their machines can do.
+    """
     if dask is None or has_virtual_time(where.backend):
         return runnable_campaigns(paths, where)
     return [(read_campaign(path), where) for path in paths], []
@@ -322,13 +366,13 @@ def campaigns_to_sweep(
 
 @dataclass(kw_only=True)
 class _TimedSweepWork(Work):
-    """The work of a timed sweep."""
+    """Connects the search loop to the scheduler, which chooses campaigns, and to `triage`, which handles each run."""
 
     triage: Triage
     is_open_ended = True
 
     def __post_init__(self) -> None:
-        self._scheduler = Scheduler(self.campaigns, self.totals.ledger)
+        self._scheduler = FeedbackScheduler(self.campaigns, self.totals.ledger)
 
     def choose_campaign(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
         return self._scheduler.choose(campaigns)
@@ -337,18 +381,20 @@ class _TimedSweepWork(Work):
         return takes_single_seeds(progress)
 
     def queue_shrinks(self, *, has_new_runs: bool, workers: int) -> None:
-        """A failure waits for the end of the opening.  Otherwise a few slow failures could take a claim's time."""
+        """Queue the next shrink, but not during the opening: a few slow failures could leave a claim untested."""
         if self.dask is not None:
             self.triage.shrink_time.workers = max(1, workers)
-        if self.shrinks or (has_new_runs and not opening_has_ended(self.campaigns)):
+        if self.shrinks:
+            return
+        if has_new_runs and not opening_has_ended(self.campaigns):
             return
         if job := self.triage.next_shrink(has_new_runs=has_new_runs):
             self.shrinks.append(job)
 
     def record_run(self, progress: CampaignProgress, run: SeedResult) -> None:
-        for earlier in run.retried:
-            say(f"{progress.campaign.name} seed {run.seed}: {earlier.line()}")
-        if self.totals.opening_ended_s is None and in_opening(progress) and opening_has_ended(self.campaigns):
+        for attempt in run.retried:
+            say(f"{progress.campaign.name} seed {run.seed}: {attempt.line()}")
+        if self.totals.opening_ended_s is None and progress.in_opening and opening_has_ended(self.campaigns):
             self.totals.opening_ended_s = time.monotonic() - self.totals.begun
         self._scheduler.learn(progress, run)
         self.triage.add_run(progress, run)
@@ -357,9 +403,9 @@ class _TimedSweepWork(Work):
 def keep(
     campaign: Campaign, result: SeedResult, where: RunTarget, store: Path, until: float, idle_jobs: int = 0
 ) -> tuple[str, str]:
-    """Store a failed run with its smallest schedule.  Return its fingerprint and its directory.
+    """Store and shrink a failed run outside a sweep.  Return its fingerprint and its directory.
 
-    `budget_until` explains `until` and `idle_jobs`.
+    `until` is the monotonic time at which the caller wants to end.  Shrinking may use `idle_jobs` processes.
     """
     budget = budget_until(until, idle_jobs=idle_jobs, run_s=result.wall_s)
     shrunk = store_and_shrink(campaign, result, where, store, budget)

@@ -1,4 +1,11 @@
-"""What a search is asked to do: its campaigns, its jobs, and its end."""
+"""The data of a search: what to run (`Work`), when to stop (`Until`), and how far it is (`CampaignProgress`).
+
+A command builds these values, and passes them to `search`.  The search loop then hands each idle worker process a
+`Job`, which is either a *batch* of seeds of one campaign, or the shrinking of one failed run.
+
+Costs are in *work seconds*.  In the simulator these are computed from a count of events, so that they are equal on all
+machines (`harness.run.records.counted_work`).  On real nodes they are wall time.
+"""
 
 from __future__ import annotations
 
@@ -22,15 +29,16 @@ from harness.search.summary.results import SweepResult, SweepTotals
 from harness.support.errors import BadInput
 
 BATCH_S = 5.0
-"""The aim for the length of a batch.  An interrupted sweep loses so much work of each process."""
+"""The target duration of a batch.  An interrupted sweep loses about this much work in each process."""
 BATCH_MAX = 100
+"""The maximum number of seeds in a batch."""
 
 
 class Until(NamedTuple):
-    """When a search ends before its seeds do.  No batch begins after `seconds`, or after `runs` seeds.
+    """When a search stops although seeds are left.  No batch starts after `seconds`, or after `runs` seeds.
 
-    The first unexpected verdict that is not unknown ends what `failure_ends` names.  Running batches still come back,
-    but a search that has ended so does not wait for further runs of real nodes.
+    `failure_ends` says what the first failure stops.  A failure is an unexpected verdict other than unknown.  The
+    search still collects the simulated batches that are running, but it does not wait for runs on real nodes.
     """
 
     seconds: float = inf
@@ -40,51 +48,56 @@ class Until(NamedTuple):
 
 @dataclass(eq=False)
 class CampaignProgress:
-    """One campaign on one backend during a search.  The loop writes these figures, and `turns` reads them."""
+    """The state of one campaign on one backend during a search.
+
+    The search loop updates the counters, and the scheduler reads them to choose the next campaign.  The attribute
+    `result` has what the command prints about the campaign.
+    """
 
     campaign: Campaign
     where: RunTarget
     seeds: Iterator[int]
     """The seeds that no batch has taken yet, in the order in which they run."""
     seeds_left: float = inf
-    """How many more seeds may begin.  Setting it to 0 ends the campaign."""
+    """How many more seeds may start.  Setting it to 0 ends the campaign."""
     path: Path = Path()
     named: bool = False
     """Whether the user has asked for this campaign by its name."""
     in_opening: bool = False
-    """Whether it belongs to the opening of a timed sweep."""
+    """Whether it belongs to the *opening*: the short runs with which a timed sweep first tests the subject's claims."""
     failover_nodes: int = 0
-    """If its claim needs a run for each node: how many nodes these are."""
+    """The size of the cluster, if the failover claim needs a run of this campaign for each node.  Otherwise 0."""
     lacks_evidence: bool = False
-    """Whether it is a short run of a claim that no run has tested yet."""
+    """Whether it belongs to the opening, and no run has tested its claim yet."""
     stored_runs: int = 0
-    """The runs of the campaign that were in the store before the search."""
+    """The number of its runs that were in the store before the search."""
     min_budget_s: float = 0.0
-    """No run begins if less time than this is left.  In a `RunList`, none begins before so much work is done."""
+    """Keeps a slow campaign out of short sweeps.  `--for` starts no run of it with less time left than this, and
+    `--runs` starts none before the sweep has done this much work."""
     seeds_begun: int = 0
-    """The seeds that batches have taken, whether their runs have ended or not."""
+    """The number of seeds that batches have taken, whether their runs have ended or not."""
     batches_running: int = 0
     spent_s: float = 0.0
     """The work seconds of all its runs.  A run that has not ended yet counts with an estimate."""
     first_run_work_s: float = 0.0
     max_work_s: float = 0.0
-    """The work seconds of its first run, and of its costliest one."""
+    """The work seconds of its most expensive run."""
     max_wall_s: float = 0.0
-    """The real time of its slowest run."""
+    """The wall time of its slowest run."""
     last_run: SeedResult | None = None
-    """The run that ended last.  A skipped seed is no run."""
+    """The run that ended last.  A skipped seed does not count as a run."""
     error: BadInput | None = None
-    """Why a seed could not run, which has ended the campaign."""
+    """The error that has ended the campaign, because a seed could not run."""
     failed_starts: list[BadInput] = field(default_factory=list)
-    """Why seeds were left out whose nodes did not start."""
+    """An error for each seed whose nodes did not start, and after which the campaign went on."""
     abandoned: bool = False
-    """Whether the search ended while one of its batches still ran."""
+    """Whether the search ended before one of its batches did."""
     no_worker_can_run: bool = False
-    """Whether every dask worker has an obstacle to the campaign."""
+    """Whether no Dask worker is able to run the campaign."""
     accepted: AcceptedBugs = field(default_factory=AcceptedBugs)
-    """The accepted bugs of its subject."""
+    """The known bugs of its subject that the user has accepted."""
     partial_fault_seeds: PartialFaultSeeds | None = None
-    """Where its `seeds` come from, if they walk through the list of partial faults."""
+    """The source of `seeds`, if this is the campaign `partial-faults`."""
 
     def __post_init__(self) -> None:
         self.result = SweepResult(
@@ -98,16 +111,21 @@ class CampaignProgress:
 
     @property
     def name(self) -> str:
-        """What the ledger calls it."""
+        """The name under which its runs are counted and reported."""
         return self.campaign.name
 
     @property
     def draws_plans(self) -> bool:
-        """Whether each seed has other faults and other machines."""
+        """Whether its seeds differ in their faults or settings, so that one run says little about the next."""
         return self.campaign.is_swarm or isinstance(self.campaign, OpenCampaign)
 
+    @property
+    def is_in_first_run(self) -> bool:
+        """Whether a run is in progress, and none has ended yet."""
+        return self.batches_running > 0 and self.last_run is None
+
     def take_seeds(self, size: int, estimate_s: float) -> list[int]:
-        """Return the next seeds, and charge the campaign with an estimate of the work of each."""
+        """Return the next `size` seeds, and add `estimate_s` to `spent_s` for each of them."""
         seeds = list(islice(self.seeds, size))
         self.spent_s += estimate_s * len(seeds)
         self.seeds_begun += len(seeds)
@@ -115,11 +133,12 @@ class CampaignProgress:
         return seeds
 
     def note_run(self, run: SeedResult, estimate_s: float) -> None:
-        """Replace the estimate of a seed by its true work."""
-        # A seed that could not begin keeps its estimate.  Else its campaign would cost nothing, and always be next.
-        if run.work_s or not run.lacking:
+        """Update the counters after a run.  Its measured work replaces the `estimate_s` that `take_seeds` has added."""
+        was_skipped = bool(run.lacking)
+        # A seed that never started keeps its estimate.  Otherwise its campaign would cost nothing, and always be next.
+        if run.work_s or not was_skipped:
             self.spent_s += run.work_s - estimate_s
-        if run.lacking:
+        if was_skipped:
             return
         self.first_run_work_s = self.first_run_work_s or run.work_s
         self.max_work_s = max(self.max_work_s, run.work_s)
@@ -130,10 +149,13 @@ class CampaignProgress:
     def of(
         cls, path: Path, where: RunTarget, seeds: Sequence[int], *, named: bool = False, shard: Shard = UNSHARDED
     ) -> Self:
-        """Begin with a campaign's file.  No seeds are left if the campaign cannot run.  Raises BadInput."""
+        """Read the campaign at `path`, and return its state before the first run.  Raises BadInput.
+
+        If the campaign cannot run here, `seeds_left` is 0, and `result.lacking` has the reasons.
+        """
         campaign = read_campaign(path)
         obstacles = campaign_obstacles(campaign, where, seed=seeds[0], source=path.name)
-        # Each seed of an open campaign draws its own plan, so the first seed's obstacles need not stop the later ones.
+        # An open campaign draws its settings for each seed, so a later seed may run although the first one cannot.
         is_open = isinstance(campaign, OpenCampaign)
         later_seeds_may_run = is_open and len(seeds) > 1 and where.transport in (None, *transports_for(campaign, where))
         if shard.label:
@@ -146,24 +168,26 @@ class CampaignProgress:
 
 
 class Job(NamedTuple):
-    """A batch of `seeds`, or the shrinking of one seed.  A worker runs `call`.
-
-    `then` gets the result of a shrink.  The loop takes that of a batch, and has charged `estimate_s` for each seed.
-    """
+    """One piece of work for a worker: a batch of `seeds`, or the shrinking of one seed."""
 
     progress: CampaignProgress
     seeds: list[int]
     call: Callable[..., Any]
+    """What the worker runs."""
     then: Callable[[Any], None] | None = None
+    """The callback for the result of a shrink.  A batch has none, because the loop handles its result."""
     tries: int = 1
+    """The number of this attempt.  A job is retried if its worker dies."""
     hangs_at: float = inf
     """The monotonic time after which the job counts as hanging."""
     earlier: tuple[Try, ...] = ()
-    """The try that this one follows.  Such a job has its machine alone."""
+    """The earlier attempt at the same seed, if this job retries it with the machine to itself."""
     estimate_s: float = 0.0
+    """The estimated work that was added to `progress.spent_s` for each seed."""
 
     @property
     def name(self) -> str:
+        """A label for messages, such as "kills, seeds 3 to 9"."""
         campaign = self.progress.campaign.name
         if len(self.seeds) == 1:
             return f"{campaign}, seed {self.seeds[0]}"
@@ -172,46 +196,49 @@ class Job(NamedTuple):
 
 @dataclass
 class Work:
-    """Campaigns that run one after the other in `jobs` processes, or on the workers of the scheduler at `dask`.
+    """The campaigns of a search, the workers that run them, and the place for the results.
 
-    With `jobs` None, real nodes get as many processes as their machine has room for, and the simulator one for each
-    processor.  A timed sweep overrides `choose`, `queue_shrinks` and `take`.
+    The methods are hooks for the search loop.  By default, the campaigns run in their order, and nothing is shrunk.
+    A timed sweep overrides the hooks.
     """
 
     campaigns: Sequence[CampaignProgress]
     jobs: int | None = 1
+    """The number of worker processes.  None means one per CPU in the simulator, and as many as fit for real nodes."""
     store: Path | None = None
     totals: SweepTotals = field(default_factory=SweepTotals)
     inline: bool = False
     """Whether this process runs the jobs itself."""
     keep_all: bool = False
+    """Whether simulated runs are stored even if they pass."""
     dask: str | None = None
-    gives_way: bool = False
-    """Whether the worker processes have the lowest priority."""
+    """The address of a Dask scheduler, whose workers then run the jobs."""
     watch: Callable[[], None] | None = None
-    """Called whenever the loop wakes, while the workers live."""
+    """Called in each iteration of the loop, while the workers are alive."""
     shrinks: deque[Job] = field(default_factory=deque)
     """The failures that wait to be shrunk.  They go before new seeds, so that failures do not pile up."""
     project: Project | None = None
     """The project whose corpus has the accepted bugs.  The default is that of the current directory."""
     shard: Shard = UNSHARDED
     first_seed: int = 0
-    """These two are for a `RunList`, which does not use the campaigns' own seeds."""
+    """Only `sweep --runs` reads `shard` and `first_seed`.  It makes its own list of seeds: see `RunList`."""
     is_open_ended: ClassVar[bool] = False
-    """Endless work outlives every error of a job, and `take` counts its runs in the store."""
+    """Whether the seeds never run out, as in a timed sweep.  The loop then reports a job's exception and goes on.
+    Also, `record_run` and not the worker counts the passed runs in the store."""
 
     def choose_campaign(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
-        """Return the campaign whose seeds come next.  `campaigns` are those that may begin a batch now."""
+        """Return the campaign whose seeds come next.  `campaigns` are those that may start a batch now."""
         return campaigns[0]
 
     def takes_single_seeds(self, progress: CampaignProgress) -> bool:
+        """Return whether each batch of this campaign must have only one seed."""
         return False
 
     def queue_shrinks(self, *, has_new_runs: bool, workers: int) -> None:
-        """Add the shrinks that may begin now to `shrinks`.  `has_new_runs` is false when no further batch can begin."""
+        """Add the shrinks that may start now to `shrinks`.  `has_new_runs` is false when no further batch can start."""
 
     def record_run(self, progress: CampaignProgress, run: SeedResult) -> None:
-        """Keep of a run what the command will print."""
+        """Add a finished or skipped seed to `progress.result`, which the command prints."""
         result = progress.result
         if run.lacking:
             result.skipped[run.seed] = "; ".join(run.lacking)

@@ -13,7 +13,7 @@ from harness.cli.parser import main
 from harness.fit.checks import long_wait
 from harness.outcome.seed_result import SeedResult
 from harness.search import timed_sweep
-from harness.search.scheduling.scheduler import opening_has_ended
+from harness.search.scheduling.opening import opening_has_ended
 from harness.search.work import CampaignProgress
 from harness.subjects.subject import read_subject
 from tests.docs.test_examples import DOCS

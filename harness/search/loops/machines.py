@@ -1,4 +1,9 @@
-"""The machines on which a search runs real nodes: this one, or those of dask workers (`remote`)."""
+"""The interface between `ClusterLoop` and the machines on which it runs real nodes.
+
+Several clusters of real nodes can share a machine, but only as many as its CPUs and memory allow.  So the loop
+schedules by machine, and not by worker process.  `ThisMachine` is the local implementation, and
+`harness.search.distributed` has the one for Dask workers.
+"""
 
 from __future__ import annotations
 
@@ -14,25 +19,33 @@ CampaignKey = tuple[str, str]
 
 
 class Machine(Protocol):
+    """One machine that runs jobs."""
+
     room: Room
+    """Tracks the runs on the machine, and decides whether one more fits."""
 
     def can_run(self, key: CampaignKey) -> bool:
         """Return whether this machine can run the campaign, and has an idle worker for it."""
 
     def submit(self, key: CampaignKey, call: Callable[..., Any]) -> Future[Any]:
-        """Run `call`, which is a batch or a shrink of the campaign `key`."""
+        """Start `call`, which runs or shrinks a seed of the campaign `key`."""
 
 
 class Machines(Protocol):
+    """All machines of a search.  They may come and go."""
+
     def poll(self) -> Sequence[Machine]:
-        """Measure the machines that are there now, and return them."""
+        """Measure the load of the machines that are available now, and return them."""
 
 
 class ThisMachine:
-    """This machine, with `fixed` clusters at once, or as many as it has room for."""
+    """The local machine.  It is both a `Machine`, and the `Machines` that has only itself.
 
-    def __init__(self, workers: Workers, fixed: int | None) -> None:
-        self.room = Room(fixed)
+    It runs `fixed_jobs` jobs at once.  If that is None, it runs as many as its measured load allows.
+    """
+
+    def __init__(self, workers: Workers, fixed_jobs: int | None) -> None:
+        self.room = Room(fixed_jobs)
         self._workers = workers
 
     def poll(self) -> Sequence[Machine]:

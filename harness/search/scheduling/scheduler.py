@@ -1,371 +1,265 @@
-"""Decides which campaign a timed sweep runs next.
+"""Decides which campaign a timed sweep runs next.  `next_campaign` is called whenever a worker needs new seeds.
 
-A sweep has three sorts of campaigns.  The *opening* has the short runs that test the subject's claims.  *Swarms*
-draw other faults for each seed, and search deep.  The list of partial faults counts as a swarm.  All *other* campaigns
-have fixed faults, and give breadth.
+There are two groups of campaigns.  *Swarms* draw other faults for each seed, and need many runs to find deep bugs.
+*Fixed* campaigns have the same faults in each seed, and show most of their bugs in their first run.  The *opening* is
+the set of short campaigns that test the subject's claims.
 
-The rule has three steps:
+The first rule that applies decides:
 
-1. The opening comes first: each of its campaigns begins once, the one without faults before the others.  A campaign
-   gets up to OPENING_SEEDS seeds while its claim has no evidence, because a drawn fault may miss.  A failover
-   without a known leader gets so many for each node.
-2. The classes of costly runs get their fixed shares: see `costly_turns`.  In the remaining time, depth and breadth
-   take turns: the swarms get SWARM_SHARE of it, and the other campaigns the rest.  For consensus in the simulator, the
-   share is larger.
-3. On each side, every campaign runs once.  After that, the next campaign is the one that will have had the least time
-   when its next run has ended.  Among the bundled swarms, that time is weighted, and those with a Byzantine node
-   together get BYZANTINE_SHARE of it.
+1. If the nodes send each other nothing, as those of an echo server, network faults cannot hit them.  So a campaign
+   with pauses is next, and a fixed campaign whose faults have hit nothing gets no second run.
+2. The opening comes before all else: see `opening.py`.
+3. An expensive swarm runs if it is behind its fixed share of the time: see `time_shares.py`.
+4. A swarm runs if the swarms together are behind their share, which is SWARM_SHARE by default.
+5. Otherwise a fixed campaign runs.  Two cases go first: the outage of each role, and a few extra seeds for those
+   campaigns of the opening whose faults the swarms seldom draw.  They use the fixed campaigns' time, so that they do
+   not hold up the swarms.
 
-A short run whose fault the swarms seldom draw gets a few more seeds, as long as they are cheap.  The one about starts
-gets many: all other campaigns begin with the same seed, and so start alike.  These seeds are turns of the other
-campaigns, so that they do not hold up the swarms.
+Within a group, each campaign runs once, in the order of `_FirstRunRank`.  After that, the one with the least time so
+far is next.  For swarms, that time is weighted: see `swarm_weights.py`.
 
-Among campaigns that wait for their first run, those with the fewest runs in the store come first.  So a sweep goes on
-where the last one stopped.  The user's campaigns come before the bundled ones.  On real nodes, the bundled campaigns
-with `fit.first` come before the cheap ones.  In the simulator, the long outage of each role comes before them all.
-The campaign of pauses is next there, because the opening has none, and the swarms seldom draw a long one.
-
-Nodes that send each other nothing, such as those of an echo server, cannot be hit by a fault of the network.  As soon
-as the runs show that, a campaign with pauses is next, even within the opening.  And a campaign whose fixed faults have
-hit nothing for that reason gets no second run.
-
-In the simulator, "time" means counted work (`harness.run.records.counted_work`), so a slow machine has the same shares.
-Verdicts play no part in the choice.  `loop` or `run_list` asks for a campaign, and decides how many seeds it gets.
+In the simulator, "time" is a count of work (`harness.run.records.counted_work`), so that a slow machine makes the same
+choices.  Finding a failure gives a campaign no extra time.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from statistics import mean
 from typing import NamedTuple
 
-from faults.kinds import FaultSpec
-from faults.kinds.ambush import AmbushSpec
-from faults.kinds.crash_points import CrashPointsSpec
 from faults.kinds.kill import KillSpec
-from faults.kinds.lag import LagSpec
-from faults.kinds.liar import LiarSpec
 from faults.kinds.pause import PauseSpec
-from faults.kinds.scenes import ScenesSpec
-from faults.kinds.twins import TwinsSpec
 from harness.backends.registry import has_virtual_time
-from harness.fit.cluster.pace import expected_load_s, time_factor
 from harness.fit.cluster.role_rotation import rotates_roles
-from harness.search.scheduling.partial_fault_seeds import PartialFaultSeeds
-from harness.search.scheduling.time_shares import due_class, has_fixed_share
+from harness.search.scheduling.estimates import estimated_cost
+from harness.search.scheduling.opening import has_begun, next_in_opening
+from harness.search.scheduling.swarm_weights import has_byzantine_node, is_reference_mesh, weight_of
+from harness.search.scheduling.time_shares import expensive_campaign_due, has_fixed_share
 from harness.search.work import CampaignProgress
 from harness.subjects.claims import COMMON_RUNS, START_RUN
-from harness.subjects.subject import Subject
 
 
-class MoreSeeds(NamedTuple):
-    """A short run gets up to so many `seeds`, but none after it has taken `within_s`."""
+class SeedLimit(NamedTuple):
+    """A campaign of the opening gets up to `seeds` runs in all, but no further one once it has used `within_s`."""
 
     seeds: int
     within_s: float
 
 
+class _FirstRunRank(NamedTuple):
+    """The sort key of a campaign that has not run yet.  The lowest comes first, and False is lower than True."""
+
+    stored_runs: int
+    """So a sweep continues where the last one into the same store has stopped."""
+    is_bundled: bool
+    """So the user's own campaigns come first."""
+    is_not_preferred: bool
+    negative_weight: float
+    cost: float
+
+
 SWARM_SHARE = 2 / 3
-"""Deep bugs need many runs of a swarm.  Most bugs that another campaign can show, it shows in its first run."""
+"""The swarms' share of the time after the opening.  The fixed campaigns get the rest."""
 CONSENSUS_SWARM_SHARE = 0.9
-"""For a simulated subject that needs a majority, unless the user has own campaigns.  The other bundled campaigns were
-written for gossip, and show little of such a subject that the swarms do not."""
+"""Replaces SWARM_SHARE for a simulated subject that needs a majority, unless the user has own fixed campaigns.  The
+bundled ones were written for gossip, and show little of such a subject that the swarms do not."""
 MESH_SWARM_SHARE = 0.45
-"""For the simulated reference mesh, until each other campaign has had a run.  Each was written for a promise of it."""
+"""Replaces SWARM_SHARE for the simulated reference mesh, until each fixed campaign has had a run.  Each of them tests
+a promise of that mesh."""
 BYZANTINE_SHARE = 0.65
-"""Of the swarms' time, for a subject that tolerates Byzantine nodes."""
-LIAR_WEIGHT, VIEW_CHANGES_WEIGHT = 4.0, 2.0
-"""Twins can do only some of what a liar can."""
-AMBUSH_WEIGHT = 3.5
-"""Its bugs need hundreds of leaders.  A subject in Python has a hundred each second, but a server only a few."""
-SCENES_WEIGHT = 3.0
-"""For a server, and for consensus with an adapter.  Its runs are few, and its bugs need many right draws."""
-LIST_WEIGHT, LIST_WEIGHT_WITH_ROLES = 1.5, 12.0
-"""Of `partial-faults`.  The other swarms are shaped for equal nodes, so a subject with roles needs the list most."""
-LIST_SHARE_OF_SERVERS, LATER_PASSES_SHARE = 0.4, 0.5
-"""A server has too few runs to give so many to the list.  A later pass only draws other lengths and loads."""
-NARROW_WEIGHT = 0.3
-"""Of a swarm with little to draw, or with little to gain from further runs."""
-OPENING_SEEDS = 3
-MORE_STARTS = MoreSeeds(20, within_s=2.0)
-MORE_OF_RARE_FAULTS = MoreSeeds(5, within_s=1.0)
-MORE_SEEDS_SHARE = 0.25
-"""Of the other campaigns' time, while some have had no run.  For the reference mesh, those runs come first."""
-IDLE_RATE = 10.0
-"""A simulated cluster without clients costs about as much as so many operations a second."""
-START_AND_STOP_S = 10.0
-"""What a run on real nodes is expected to take beside its load, until one has ended."""
+"""The share of the swarms' time that goes to the bundled swarms with a Byzantine node, if there are any."""
+START_SEED_LIMIT = SeedLimit(20, within_s=2.0)
+"""For the campaign that tests the cluster's start.  All other campaigns begin with the same seed, so start alike."""
+RARE_FAULT_SEED_LIMIT = SeedLimit(5, within_s=1.0)
+"""For a campaign of the opening whose fault the swarms seldom draw."""
+EXTRA_SEEDS_SHARE = 0.25
+"""The share of the fixed campaigns' time that such extra seeds may use, while some fixed campaign has had no run."""
 
 
 def next_campaign(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
     """Return the campaign whose seeds come next.  Of campaigns that rank equal, the earlier one in the list wins."""
     if _nodes_are_silent(campaigns):
-        if pausing := _untried_pauses(campaigns):
-            return min(pausing, key=cost)
-        campaigns = [progress for progress in campaigns if not _cannot_hit(progress)] or campaigns
-    rest_of_opening = [progress for progress in campaigns if awaits_opening_run(progress)]
-    if rest_of_opening:
-        begun = {progress.campaign.name for progress in campaigns if not _has_not_begun(progress)}
-        return min(rest_of_opening, key=lambda progress: _rank_in_opening(progress, begun))
-    if costly := due_class(campaigns):
-        return costly
+        if with_pauses := _untried_pause_campaigns(campaigns):
+            return min(with_pauses, key=estimated_cost)
+        campaigns = [progress for progress in campaigns if not _misses_silent_nodes(progress)] or campaigns
+    if in_opening := next_in_opening(campaigns):
+        return in_opening
+    if expensive := expensive_campaign_due(campaigns):
+        return expensive
     campaigns = [progress for progress in campaigns if not has_fixed_share(progress)] or campaigns
     swarms = [progress for progress in campaigns if progress.campaign.is_swarm]
-    others = [progress for progress in campaigns if not progress.campaign.is_swarm]
-    if _swarms_are_due(swarms, others):
-        return _next_of_side(_swarms_that_are_due(swarms))
-    return next(filter(_owes_an_outage, others), None) or _short_run_that_is_due(others) or _next_of_side(others)
+    fixed = [progress for progress in campaigns if not progress.campaign.is_swarm]
+    if _swarms_are_due(swarms, fixed):
+        return _next_in_group(_byzantine_or_other_swarms(swarms))
+    for progress in fixed:
+        if _has_role_without_outage(progress):
+            return progress
+    return _next_for_extra_seed(fixed) or _next_in_group(fixed)
 
 
 def takes_single_seeds(progress: CampaignProgress) -> bool:
-    """Whether a batch would take the campaign beyond its share, or beyond its number of seeds."""
-    return has_fixed_share(progress) or _wants_more_seeds(progress)
+    """Return whether the campaign must get one seed at a time.  A batch could overshoot its share or its seed limit."""
+    return has_fixed_share(progress) or _wants_extra_seed(progress)
 
 
-def _short_run_that_is_due(others: Sequence[CampaignProgress]) -> CampaignProgress | None:
-    of_short_runs_s = sum(map(_spent_after_opening_s, filter(in_opening, others)))
-    share = 0 if others[0].where.subject.kind.budgets else MORE_SEEDS_SHARE
-    is_ahead = of_short_runs_s > share * sum(map(_spent_after_opening_s, others))
-    if is_ahead and not all(progress.seeds_begun for progress in others):
-        return None
-    wanting = filter(_wants_more_seeds, others)
-    return min(wanting, key=lambda progress: progress.seeds_begun / _more_seeds(progress).seeds, default=None)
+# Nodes that send each other nothing
 
 
-def _wants_more_seeds(progress: CampaignProgress) -> bool:
-    more = _more_seeds(progress)
-    has_passed = in_opening(progress) and progress.last_run is not None and progress.last_run.as_expected
-    return has_passed and progress.seeds_begun < more.seeds and progress.spent_s < more.within_s
+def _nodes_are_silent(campaigns: Sequence[CampaignProgress]) -> bool:
+    """Return whether there have been runs, and each campaign's latest one had no message between nodes."""
+    last_runs = [progress.last_run for progress in campaigns if progress.last_run is not None]
+    return bool(last_runs) and all(run.peer_messages == 0 for run in last_runs)
 
 
-def _owes_an_outage(progress: CampaignProgress) -> bool:
+def _untried_pause_campaigns(campaigns: Sequence[CampaignProgress]) -> list[CampaignProgress]:
+    """Return the campaigns with pauses that have not begun.  Return none if a pause has hit, or one is running."""
+    with_pauses = [progress for progress in campaigns if _has_pauses(progress)]
+    for progress in with_pauses:
+        has_hit = progress.last_run is not None and "pause" in progress.last_run.kinds
+        if has_hit or progress.batches_running:
+            return []
+    return [progress for progress in with_pauses if not progress.seeds_begun]
+
+
+def _has_pauses(progress: CampaignProgress) -> bool:
+    """Return whether each seed of the campaign pauses a node."""
+    return not progress.draws_plans and any(isinstance(fault, PauseSpec) for fault in progress.campaign.faults)
+
+
+def _misses_silent_nodes(progress: CampaignProgress) -> bool:
+    """Return whether a bundled campaign has run, and the faults of a further seed would hit nothing."""
+    campaign = progress.campaign
+    if progress.last_run is None:
+        return False
+    if campaign.walks_list:  # `partial-faults`, all of whose cases need traffic between nodes
+        return True
+    if progress.draws_plans or not campaign.is_bundled:
+        return False
+    faults_that_hit, all_faults = progress.last_run.faults
+    return all_faults > 0 and faults_that_hit == 0
+
+
+# Swarms or fixed campaigns
+
+
+def _swarms_are_due(swarms: Sequence[CampaignProgress], fixed: Sequence[CampaignProgress]) -> bool:
+    """Return whether the next run should be a swarm's."""
+    if not swarms:
+        return False
+    if not fixed:
+        return True
+    if any(_is_measuring_restart_time(progress) for progress in fixed):
+        return False
+    # The first runs of the opening do not count as time of the fixed campaigns, neither while they run nor afterwards.
+    counted = [progress for progress in fixed if progress.last_run is not None or not progress.in_opening]
+    fixed_is_running = any(progress.batches_running for progress in counted)
+    swarm_is_running = any(progress.batches_running for progress in swarms)
+    if fixed_is_running and not swarm_is_running:
+        return True  # that run may take minutes, and its true time counts only when it ends
+    swarms_s = sum(progress.spent_s for progress in swarms)
+    fixed_s = sum(_spent_after_opening_s(progress) for progress in counted)
+    return swarms_s <= _swarm_share(fixed) * (swarms_s + fixed_s)
+
+
+def _swarm_share(fixed: Sequence[CampaignProgress]) -> float:
+    """Return the share of the time that the swarms should get beside these `fixed` campaigns."""
+    target = fixed[0].where
+    is_simulated_mesh = is_reference_mesh(target.subject) and has_virtual_time(target.backend)
+    if is_simulated_mesh and not all(map(has_begun, fixed)):
+        return MESH_SWARM_SHARE
+    for progress in fixed:
+        is_simulated_consensus = progress.where.subject.needs_majority and has_virtual_time(progress.where.backend)
+        if not (is_simulated_consensus and progress.campaign.is_bundled):
+            return SWARM_SHARE
+    return CONSENSUS_SWARM_SHARE
+
+
+def _spent_after_opening_s(progress: CampaignProgress) -> float:
+    if progress.in_opening:
+        return max(0.0, progress.spent_s - progress.first_run_work_s)
+    return progress.spent_s
+
+
+def _is_measuring_restart_time(progress: CampaignProgress) -> bool:
+    """Return whether the opening's run that kills real nodes is in progress.  The swarms' plans need its result."""
+    if has_virtual_time(progress.where.backend) or not progress.in_opening:
+        return False
+    kills_nodes = any(isinstance(fault, KillSpec) for fault in progress.campaign.faults)
+    return kills_nodes and progress.is_in_first_run
+
+
+def _byzantine_or_other_swarms(swarms: Sequence[CampaignProgress]) -> Sequence[CampaignProgress]:
+    """Return the swarms with a Byzantine node if they are behind BYZANTINE_SHARE, and otherwise the other swarms."""
+    byzantine = [progress for progress in swarms if has_byzantine_node(progress)]
+    others = [progress for progress in swarms if not has_byzantine_node(progress)]
+    if not byzantine or not others:
+        return swarms
+    if is_reference_mesh(byzantine[0].where.subject):  # it also meets Byzantine nodes in `swarm-voters`
+        return swarms
+    byzantine_s = sum(progress.spent_s for progress in byzantine)
+    others_s = sum(progress.spent_s for progress in others)
+    if byzantine_s == others_s:  # no run has ended yet, so go by the number of seeds
+        return min(byzantine, others, key=lambda group: sum(progress.seeds_begun for progress in group))
+    return byzantine if byzantine_s < BYZANTINE_SHARE * (byzantine_s + others_s) else others
+
+
+# Fixed campaigns that go first
+
+
+def _has_role_without_outage(progress: CampaignProgress) -> bool:
+    """Return whether the campaign takes down another role in each seed, is simulated, and has not had all roles yet."""
     where = progress.where
     if not rotates_roles(progress.campaign) or not has_virtual_time(where.backend):
         return False
     return progress.stored_runs + progress.seeds_begun < len(where.subject.layout)
 
 
-def in_opening(progress: CampaignProgress) -> bool:
-    return progress.in_opening
+def _next_for_extra_seed(fixed: Sequence[CampaignProgress]) -> CampaignProgress | None:
+    """Return the campaign of the opening that should get an extra seed now, or None."""
+    extra_seeds_s = sum(_spent_after_opening_s(progress) for progress in fixed if progress.in_opening)
+    fixed_s = sum(_spent_after_opening_s(progress) for progress in fixed)
+    # For the reference mesh, the first run of each fixed campaign matters more.
+    share = 0 if is_reference_mesh(fixed[0].where.subject) else EXTRA_SEEDS_SHARE
+    is_over_share = extra_seeds_s > share * fixed_s
+    if is_over_share and not all(progress.seeds_begun for progress in fixed):
+        return None
+    candidates = filter(_wants_extra_seed, fixed)
+    return min(candidates, key=lambda progress: progress.seeds_begun / _seed_limit(progress).seeds, default=None)
 
 
-def awaits_opening_run(progress: CampaignProgress) -> bool:
-    return in_opening(progress) and _awaits_a_run(progress)
+def _wants_extra_seed(progress: CampaignProgress) -> bool:
+    """Return whether the campaign is in the opening, has passed so far, and is below its `SeedLimit`."""
+    limit = _seed_limit(progress)
+    has_passed = progress.in_opening and progress.last_run is not None and progress.last_run.as_expected
+    return has_passed and progress.seeds_begun < limit.seeds and progress.spent_s < limit.within_s
 
 
-def opening_has_ended(campaigns: Sequence[CampaignProgress]) -> bool:
-    for progress in filter(in_opening, campaigns):
-        is_in_first_run = progress.batches_running > 0 and progress.last_run is None
-        if is_in_first_run or (progress.seeds_left and _awaits_a_run(progress)):
-            return False
-    return True
-
-
-def _awaits_a_run(progress: CampaignProgress) -> bool:
-    if _has_not_begun(progress):
-        return True
-    seeds_max = OPENING_SEEDS * max(1, progress.failover_nodes)
-    return progress.lacks_evidence and not progress.batches_running and progress.seeds_begun < seeds_max
-
-
-def _more_seeds(progress: CampaignProgress) -> MoreSeeds:
+def _seed_limit(progress: CampaignProgress) -> SeedLimit:
     campaign = progress.campaign
-    if not campaign.is_bundled or campaign.name in COMMON_RUNS:  # each swarm's run has such faults
-        return MoreSeeds(1, within_s=0.0)
-    return MORE_STARTS if campaign.name == START_RUN else MORE_OF_RARE_FAULTS
+    if not campaign.is_bundled or campaign.name in COMMON_RUNS:  # the swarms often draw the faults of COMMON_RUNS
+        return SeedLimit(1, within_s=0.0)
+    return START_SEED_LIMIT if campaign.name == START_RUN else RARE_FAULT_SEED_LIMIT
 
 
-def _has_not_begun(progress: CampaignProgress) -> bool:
-    return progress.seeds_begun == len(progress.failed_starts)
+# The order within a group
 
 
-def cost(progress: CampaignProgress) -> float:
-    """Return a number that orders campaigns by their cost: seconds of load on real nodes, work in the simulator."""
-    campaign = progress.campaign
-    if has_virtual_time(progress.where.backend):
-        operations_per_s = IDLE_RATE + sum(workload.rate for workload in campaign.workloads)
-        return campaign.cluster.nodes * expected_load_s(campaign) * operations_per_s
-    if not campaign.fit.enabled:
-        return campaign.load_s
-    subject = progress.where.subject
-    stretch = time_factor(campaign, subject.round_s or subject.kind.round_s)  # fitting slows a campaign to the subject
-    return expected_load_s(campaign) * stretch
-
-
-def _nodes_are_silent(campaigns: Sequence[CampaignProgress]) -> bool:
-    last_runs = [progress.last_run for progress in campaigns if progress.last_run is not None]
-    return bool(last_runs) and all(run.peer_messages == 0 for run in last_runs)
-
-
-def _untried_pauses(campaigns: Sequence[CampaignProgress]) -> list[CampaignProgress]:
-    """Return the campaigns with pauses that have not begun.  Return none once a pause has hit, or may be about to."""
-    pausing = [progress for progress in campaigns if _has_pauses(progress)]
-    for progress in pausing:
-        has_hit = progress.last_run is not None and "pause" in progress.last_run.kinds
-        if has_hit or progress.batches_running:
-            return []
-    return [progress for progress in pausing if not progress.seeds_begun]
-
-
-def _has_pauses(progress: CampaignProgress) -> bool:
-    return not progress.draws_plans and any(isinstance(fault, PauseSpec) for fault in progress.campaign.faults)
-
-
-def _has_only_pauses(progress: CampaignProgress) -> bool:
-    return _has_pauses(progress) and all(isinstance(fault, PauseSpec) for fault in progress.campaign.faults)
-
-
-def _cannot_hit(progress: CampaignProgress) -> bool:
-    """Whether no fault of a bundled campaign has hit in its last run, and the next seed would have the same faults."""
-    campaign = progress.campaign
-    if progress.last_run is not None and campaign.walks_list:  # each of its cases needs traffic
-        return True
-    if progress.last_run is None or progress.draws_plans or not campaign.is_bundled:
-        return False
-    faults_that_hit, all_faults = progress.last_run.faults
-    return all_faults > 0 and faults_that_hit == 0
-
-
-def _rank_in_opening(progress: CampaignProgress, begun: set[str]) -> tuple[int, bool, int, bool, bool, float]:
-    """The runs that every subject has come first, because they show most bugs.
-
-    A campaign that has `begun` on another backend waits, so that each claim has a run before any has two.
-    """
-    campaign = progress.campaign
-    is_rare = campaign.name not in COMMON_RUNS
-    runs_begun = progress.seeds_begun - len(progress.failed_starts)
-    return runs_begun, campaign.name in begun, progress.stored_runs, bool(campaign.faults), is_rare, cost(progress)
-
-
-def _swarms_are_due(swarms: Sequence[CampaignProgress], others: Sequence[CampaignProgress]) -> bool:
-    if not swarms:
-        return False
-    if not others:
-        return True
-    if any(_measures_restarts(progress) for progress in others):
-        return False
-    # The opening's runs are no turn of the other campaigns, neither while they run nor afterwards.
-    breadth = [progress for progress in others if progress.last_run is not None or not in_opening(progress)]
-    breadth_is_running = any(progress.batches_running for progress in breadth)
-    depth_is_running = any(progress.batches_running for progress in swarms)
-    if breadth_is_running and not depth_is_running:
-        return True  # that run may take minutes, and its true time counts only when it ends
-    depth_s = sum(progress.spent_s for progress in swarms)
-    breadth_s = sum(_spent_after_opening_s(progress) for progress in breadth)
-    return depth_s <= _share_of_swarms(others) * (depth_s + breadth_s)
-
-
-def _swarms_that_are_due(swarms: Sequence[CampaignProgress]) -> Sequence[CampaignProgress]:
-    """Return the bundled swarms with a Byzantine node, or all other swarms."""
-    byzantine = [progress for progress in swarms if _has_byzantine_node(progress)]
-    others = [progress for progress in swarms if not _has_byzantine_node(progress)]
-    if not byzantine or not others or byzantine[0].where.subject.kind.budgets:  # its swarm-voters has such nodes, too
-        return swarms
-    byzantine_s, others_s = (sum(progress.spent_s for progress in side) for side in (byzantine, others))
-    if byzantine_s == others_s:  # their first runs have not ended
-        return min(byzantine, others, key=lambda side: sum(progress.seeds_begun for progress in side))
-    return byzantine if byzantine_s < BYZANTINE_SHARE * (byzantine_s + others_s) else others
-
-
-def _has_byzantine_node(progress: CampaignProgress) -> bool:
-    campaign = progress.campaign
-    return campaign.is_bundled and any(_draws_lies(spec) or isinstance(spec, TwinsSpec) for spec in campaign.faults)
-
-
-def _draws_lies(spec: FaultSpec) -> bool:
-    return isinstance(spec, LiarSpec) or (isinstance(spec, AmbushSpec) and spec.liars > 0)
-
-
-def _share_of_swarms(others: Sequence[CampaignProgress]) -> float:
-    first = others[0].where
-    if first.subject.kind.budgets and has_virtual_time(first.backend) and any(map(_has_not_begun, others)):
-        return MESH_SWARM_SHARE
-    for progress in others:
-        where, is_bundled = progress.where, progress.campaign.is_bundled
-        if not (is_bundled and where.subject.needs_majority and has_virtual_time(where.backend)):
-            return SWARM_SHARE
-    return CONSENSUS_SWARM_SHARE
-
-
-def _spent_after_opening_s(progress: CampaignProgress) -> float:
-    if in_opening(progress):
-        return max(0.0, progress.spent_s - progress.first_run_work_s)
-    return progress.spent_s
-
-
-def _measures_restarts(progress: CampaignProgress) -> bool:
-    """Whether a run of the opening is still finding out how long real nodes take to restart.  Swarms need to know."""
-    if has_virtual_time(progress.where.backend) or not in_opening(progress):
-        return False
-    kills_nodes = any(isinstance(fault, KillSpec) for fault in progress.campaign.faults)
-    is_in_first_run = progress.batches_running > 0 and progress.last_run is None
-    return kills_nodes and is_in_first_run
-
-
-def _next_of_side(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
+def _next_in_group(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
+    """Return a campaign that has not run yet, or else the one with the least weighted time."""
     not_begun = [progress for progress in campaigns if not progress.seeds_begun]
     if not_begun:
-        return min(not_begun, key=_rank_for_first_run)
-    # The next run counts, too.  So a campaign with long runs waits until the others have had as much as it then will.
-    return min(campaigns, key=lambda progress: (progress.spent_s + progress.max_work_s) / _weight(progress))
+        return min(not_begun, key=_first_run_rank)
+    # The time includes the next run.  So a campaign with long runs waits until the others have had as much as it will.
+    return min(campaigns, key=lambda progress: (progress.spent_s + progress.max_work_s) / weight_of(progress))
 
 
-def _weight(progress: CampaignProgress) -> float:
-    """Return the share of a campaign among those of its side, where 1 is the usual one."""
-    campaign, subject, kind = progress.campaign, progress.where.subject, progress.where.subject.kind
-    if not (campaign.is_swarm and campaign.is_bundled):
-        return 1.0
-    if progress.partial_fault_seeds is not None:
-        return _weight_of_list(progress.partial_fault_seeds, subject)
-    if campaign.fit.only == "single-node":
-        return NARROW_WEIGHT
-    specs = {type(spec) for spec in campaign.faults}
-    if any(map(_draws_lies, campaign.faults)):
-        return LIAR_WEIGHT if LiarSpec in specs else VIEW_CHANGES_WEIGHT
-    if kind.budgets and not specs.isdisjoint((ScenesSpec, TwinsSpec)):  # neither has stable writes
-        return NARROW_WEIGHT
-    if ScenesSpec in specs:
-        return SCENES_WEIGHT if kind.has_adapter and (subject.needs_majority or not kind.in_python) else 1.0
-    if CrashPointsSpec in specs:
-        return 1.0 if kind.has_adapter else NARROW_WEIGHT  # a journal has only one site
-    if AmbushSpec in specs and campaign.fit.only == "majority":
-        if not kind.in_python:
-            return NARROW_WEIGHT
-        return 1.0 if len(subject.layout) > 1 else AMBUSH_WEIGHT  # it knows only the first role
-    return NARROW_WEIGHT if specs & {AmbushSpec, LagSpec} else 1.0
-
-
-def _weight_of_list(walk: PartialFaultSeeds, subject: Subject) -> float:
-    weight = LIST_WEIGHT_WITH_ROLES if len(subject.layout) > 1 else LIST_WEIGHT
-    if not subject.kind.in_python or subject.kind.budgets:
-        weight *= LIST_SHARE_OF_SERVERS
-    return weight * LATER_PASSES_SHARE if walk.completed_passes else weight
-
-
-def _rank_for_first_run(progress: CampaignProgress) -> tuple[int, bool, bool, float, float]:
-    """The least rank comes first, and False is less than True."""
+def _first_run_rank(progress: CampaignProgress) -> _FirstRunRank:
     campaign = progress.campaign
-    is_simulated = has_virtual_time(progress.where.backend)
-    is_preferred = _has_only_pauses(progress) if is_simulated else campaign.fit.first
-    weight = _weight(progress) if is_simulated else 1.0
-    return progress.stored_runs, campaign.is_bundled, not is_preferred, -weight, cost(progress)
-
-
-def unfinished_opening(campaigns: Sequence[CampaignProgress]) -> dict[str, float]:
-    """Return the campaigns of the opening that the time did not allow, each with the seconds that it would take."""
-    can_run = [progress for progress in campaigns if progress.error is None and not progress.no_worker_can_run]
-    opening = [progress for progress in can_run if in_opening(progress)]
-    not_begun = [progress for progress in opening if _has_not_begun(progress)]
-    return {progress.campaign.name: round(_expected_s(progress, opening), 1) for progress in not_begun}
-
-
-def _expected_s(progress: CampaignProgress, opening: Sequence[CampaignProgress]) -> float:
-    """Estimate the time of a campaign's run from those runs of the opening that have ended."""
-    backend = progress.where.backend
-    ended = [other for other in opening if other.last_run is not None and other.where.backend == backend]
-    if has_virtual_time(backend):
-        return mean(other.max_wall_s for other in ended) if ended else 1.0
-    if not ended:
-        return cost(progress) + START_AND_STOP_S
-    start_and_stop_s = mean(max(0.0, other.first_run_work_s - cost(other)) for other in ended)
-    return cost(progress) + start_and_stop_s
+    if has_virtual_time(progress.where.backend):
+        # Prefer the campaign of pauses: the opening has no pause, and the swarms seldom draw a long one.
+        is_preferred = _has_pauses(progress) and all(isinstance(fault, PauseSpec) for fault in campaign.faults)
+        weight = weight_of(progress)
+    else:
+        is_preferred = campaign.fit.first
+        weight = 1.0
+    return _FirstRunRank(progress.stored_runs, campaign.is_bundled, not is_preferred, -weight, estimated_cost(progress))

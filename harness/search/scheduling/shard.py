@@ -1,6 +1,11 @@
-"""One of several jobs that divide a search among them, as in `--shard 2/8`.
+"""Divides the seeds of a search among independent CI jobs.  `--shard 2/8` is the second of eight *shards*.
 
-Shards cannot talk to each other.  So the number of a seed alone says whose it is, and no two shards count the same run.
+Shards cannot talk to each other, so each computes by itself which seeds it owns.  There are two ways:
+
+    owns_run   deals out the seeds of a campaign one by one, when all shards have the same list of runs
+    own_seeds  deals out blocks of seeds, for `sweep --for`, where each shard gets as far as its time allows
+
+Either way, no two shards count the same run.
 """
 
 from __future__ import annotations
@@ -10,13 +15,13 @@ from itertools import count
 from typing import NamedTuple
 from zlib import crc32
 
-BLOCK = 60
-"""A shard that chooses its own runs gets blocks of so many seeds.  Some campaigns go through their nodes or roles by
-the seed's number, and need consecutive seeds."""
+BLOCK_SIZE = 60
+"""The number of consecutive seeds in a block.  Some campaigns choose their node or role by the seed's number, and
+need consecutive seeds to reach them all."""
 
 
 class Shard(NamedTuple):
-    """`number` counts from 1.  The default is a search that is not divided."""
+    """Shard `number` out of `of` shards, counted from 1."""
 
     number: int = 1
     of: int = 1
@@ -26,26 +31,33 @@ class Shard(NamedTuple):
 
     @property
     def label(self) -> str:
-        """Such as "2/8", or "" if the search is not divided."""
+        """A text such as "2/8", or "" if the search is not sharded."""
         return str(self) if self.of > 1 else ""
 
     @property
     def is_first(self) -> bool:
-        """The first shard also does what must happen only once, such as the tests of the known bugs."""
+        """Whether this shard does the work that is needed only once, such as replaying the known bugs."""
         return self.number == 1
 
     def owns_run(self, campaign: str, seed: int) -> bool:
-        """Divide a list of runs that all shards know.  The campaign's name spreads the first seeds over the shards."""
-        return (seed + crc32(campaign.encode())) % self.of == self.number - 1
+        """Return whether this seed of the campaign belongs to this shard."""
+        offset = crc32(campaign.encode())  # without it, the first shard would get seed 0 of every campaign
+        return (seed + offset) % self.of == self.number - 1
 
     def own_seeds(self, first: int) -> Iterator[int]:
-        """Yield the seeds of this shard's blocks, from `first` on."""
-        block = first // BLOCK
-        for own in count(block + (self.number - 1 - block) % self.of, self.of):
-            yield from range(max(first, own * BLOCK), (own + 1) * BLOCK)
+        """Yield the seeds of this shard's blocks, from `first` on, without end.
+
+        For example, shard 2/3 has the seeds 60 to 119, 240 to 299, and so on.
+        """
+        first_block = first // BLOCK_SIZE
+        first_own_block = first_block + (self.number - 1 - first_block) % self.of
+        for block in count(first_own_block, self.of):
+            yield from range(max(first, block * BLOCK_SIZE), (block + 1) * BLOCK_SIZE)
 
     def share_of(self, runs: int) -> int:
+        """Return how many of `runs` this shard makes.  The shares of all shards add up to `runs`."""
         return len(range(self.number - 1, runs, self.of))
 
 
 UNSHARDED = Shard()
+"""The only shard of a search that is not divided."""

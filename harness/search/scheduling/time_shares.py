@@ -1,7 +1,12 @@
-"""Gives each class of costly runs a fixed share of a timed sweep: large clusters, long runs, and runs under pressure.
+"""Gives each expensive campaign a fixed share of a simulated sweep: large clusters, long runs, and heavy load.
 
-A class is due when its share of the time so far pays for its past runs and for half of the next one.  So a subject
-whose runs are cheap gets all classes within seconds, and a short sweep of a costly server has only short runs.
+The scheduler asks `expensive_campaign_due` before it considers the ordinary campaigns.  An expensive campaign is due
+when its share of the sweep's time so far covers its past runs, and half of the next one.  For example, with a share of
+6% and runs of 3 s, the first run starts after 25 s, and the second after 75 s.  So a cheap subject gets all of these
+campaigns within seconds, and a short sweep of a slow server gets none.
+
+These runs have campaigns of their own, and are not rare draws of an ordinary campaign.  That is because a sweep divides
+its time among campaigns, and knows the cost of a seed only after the run.
 """
 
 from __future__ import annotations
@@ -15,35 +20,38 @@ from harness.fit.draws import length, pressure, size
 from harness.search.work import CampaignProgress
 
 
-class CostClass(NamedTuple):
-    """Its first run is expected to cost as much as so many `short_runs`."""
-
+class TimeShare(NamedTuple):
     share: float
-    short_runs: float
+    """The campaign's share of the sweep's time."""
+    relative_cost: float
+    """The assumed cost of its first run, as a multiple of a typical run's."""
 
 
-CLASSES = {
-    size.SWARM: CostClass(share=0.06, short_runs=3),
-    length.SWARM: CostClass(share=0.06, short_runs=10),
-    pressure.SWARM: CostClass(share=0.04, short_runs=4),
-    "long-budget": CostClass(share=0.1, short_runs=10),
+TIME_SHARES = {
+    size.SWARM: TimeShare(share=0.06, relative_cost=3),
+    length.SWARM: TimeShare(share=0.06, relative_cost=10),
+    pressure.SWARM: TimeShare(share=0.04, relative_cost=4),
+    "long-budget": TimeShare(share=0.1, relative_cost=10),
 }
+"""The expensive bundled campaigns, by name."""
 
 
 def has_fixed_share(progress: CampaignProgress) -> bool:
-    is_ours = progress.campaign.is_bundled and not progress.named
-    return is_ours and progress.campaign.name in CLASSES and has_virtual_time(progress.where.backend)
+    """Return whether TIME_SHARES applies to the campaign.  It does not on real nodes, or if the user has named it."""
+    is_default = progress.campaign.is_bundled and not progress.named
+    return is_default and progress.campaign.name in TIME_SHARES and has_virtual_time(progress.where.backend)
 
 
-def due_class(campaigns: Sequence[CampaignProgress]) -> CampaignProgress | None:
-    ended = [progress for progress in campaigns if progress.last_run is not None]
-    if not ended:
+def expensive_campaign_due(campaigns: Sequence[CampaignProgress]) -> CampaignProgress | None:
+    """Return the first campaign whose fixed share allows another run now, or None."""
+    measured = [progress for progress in campaigns if progress.last_run is not None]
+    if not measured:
         return None
-    short_run_s = median(progress.first_run_work_s for progress in ended)
-    all_s = sum(progress.spent_s for progress in ended)
+    typical_run_s = median(progress.first_run_work_s for progress in measured)
+    total_s = sum(progress.spent_s for progress in measured)
     for progress in filter(has_fixed_share, campaigns):
-        share, short_runs = CLASSES[progress.campaign.name]
-        next_s = progress.spent_s / progress.seeds_begun if progress.seeds_begun else short_runs * short_run_s
-        if progress.spent_s + next_s / 2 <= share * all_s:
+        share, relative_cost = TIME_SHARES[progress.campaign.name]
+        next_run_s = progress.spent_s / progress.seeds_begun if progress.seeds_begun else relative_cost * typical_run_s
+        if progress.spent_s + next_run_s / 2 <= share * total_s:
             return progress
     return None

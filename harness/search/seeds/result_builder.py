@@ -1,4 +1,9 @@
-"""Condenses a finished run into a `SeedResult`."""
+"""Condenses a finished run into a `SeedResult`.
+
+A run's `Result` has the whole history, which is too large to send from a worker process to the search loop.  So the
+worker extracts here all that the loop and the summary need: the verdict, the lines that explain a failure, the faults
+that took effect, and the figures.  `run_seed` is the main caller.
+"""
 
 from __future__ import annotations
 
@@ -35,17 +40,20 @@ from harness.shrink.target import leading_anomaly
 
 
 def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResult:
+    """Return the `SeedResult` of a run.  `kept` is its directory in the store, and `tries` are its earlier attempts."""
     verdict = outcome.verdict
     anomalies = failing_anomalies(verdict)
-    hits = hits_on_subject(verdict)
-    effective_kinds = {kind for fault, kinds in _kinds(outcome).items() if hits.get(fault) for kind in kinds}
+    main_anomaly = next(iter(targets(anomalies, verdict)), "")
+    hits = hits_on_subject(verdict)  # by fault, how often it had an effect on the subject
+    kinds_by_fault = _kinds_by_fault(outcome)
+    injected_kinds = {kind for kinds in kinds_by_fault.values() for kind in kinds}
+    effective_kinds = {kind for fault, kinds in kinds_by_fault.items() if hits.get(fault) for kind in kinds}
     in_this_run = f", in {outcome.plan.campaign} seed {outcome.plan.seed}"
     lines: list[str] = []
     summary: list[str] = []
     if not outcome.as_expected:
-        lines = _explain(outcome, [*fitted_lines(outcome.plan.fitted), *verdict_lines(verdict)], kept)
-        summary = _explain(outcome, summary_lines(outcome.history, verdict), kept)
-    main_anomaly = next(iter(targets(anomalies, verdict)), "")
+        lines = _failure_lines(outcome, [*fitted_lines(outcome.plan.fitted), *verdict_lines(verdict)], kept)
+        summary = _failure_lines(outcome, summary_lines(outcome.history, verdict), kept)
     return SeedResult(
         seed=outcome.plan.seed,
         validity=verdict.validity,
@@ -66,9 +74,9 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         latencies=encoded_latencies(outcome.evidence),
         unmet=unmet_checks(verdict, outcome.plan.expect),
         transport=transport_of(outcome.plan, outcome.history.header.backend, outcome.history.header.subject),
-        situations=_situations(verdict),
+        situations=_situations_reached(verdict),
         kinds=sorted(effective_kinds),
-        kinds_planned=sorted({kind for kinds in _kinds(outcome).values() for kind in kinds}),
+        kinds_planned=sorted(injected_kinds),
         fitted=outcome.plan.fitted,
         retried=tries,
         causes=causes(verdict),
@@ -84,25 +92,52 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         refusal=_refusal(outcome),
         extent=extent_of(outcome.evidence),
         talking_roles=talking_roles(outcome.plan, outcome.evidence),
-        was_repeated=any(not event.data["difference"] for event in outcome.evidence.told("repeated")),
-        exceptions={found.cause: traceback_lines(found, run=in_this_run) for found in exceptions_of(outcome.history)},
+        was_repeated=_had_identical_rerun(outcome),
+        exceptions={error.cause: traceback_lines(error, run=in_this_run) for error in exceptions_of(outcome.history)},
     )
 
 
 def anomaly_sentence(outcome: Result, name: str) -> str:
+    """Return the checker's message about the anomaly `name`, shortened for the output.  Return "" if there is none."""
     anomaly = leading_anomaly(outcome.verdict, name) if name else None
     return clip(anomaly_text(outcome.history.header, anomaly.message), MESSAGE_SHOWN) if anomaly else ""
 
 
+def restart_time(evidence: Evidence) -> float | None:
+    """Return how many seconds killed nodes took from their restart to their first successful answer.
+
+    A timed sweep leaves real nodes that much time after each kill in later plans.  Only the run's last fault is
+    measured, because after an earlier kill, other faults may have kept the node from serving.  Return None if the last
+    fault is no kill, or if none of its nodes answered.
+    """
+    fault_ends = [event for _, event in evidence.faults if event.stage == "lifted"]
+    if not fault_ends:
+        return None
+    last_end = fault_ends[-1]
+    fault = next((entry for entry in evidence.header.faults if entry.id == last_end.fault), None)
+    if fault is None or fault.fault != "kill":
+        return None
+    restarted_ns = last_end.begun or last_end.t
+    answers = (op for op in evidence.operations if op.ok and op.node in fault.nodes and op.start_ns >= restarted_ns)
+    served_ns = min((op.end_ns for op in answers), default=None)
+    return None if served_ns is None else (served_ns - restarted_ns) / SECOND
+
+
 def _refusal(outcome: Result) -> str | None:
+    """Return what the subject did that the backend does not support, if that has made the run unknown."""
     if outcome.verdict.validity != "unknown":
         return None
     failures = outcome.evidence.told("harness-failed")
     return next((failure.data["error"] for failure in failures if failure.data.get("cannot_follow")), None)
 
 
-def _kinds(outcome: Result) -> dict[str, tuple[str, ...]]:
-    """Return the kinds of each fault that was carried out, also of those that another fault has injected."""
+def _had_identical_rerun(outcome: Result) -> bool:
+    """Return whether the plan was run a second time to check determinism, and gave the same trace."""
+    return any(not event.data["difference"] for event in outcome.evidence.told("repeated"))
+
+
+def _kinds_by_fault(outcome: Result) -> dict[str, tuple[str, ...]]:
+    """Return the kinds of each fault that was injected, by the fault's id.  One fault can combine several kinds."""
     kinds = fault_kinds(outcome.plan)
     for event in outcome.history.events:
         if type(event) is not FaultEvent:
@@ -110,38 +145,23 @@ def _kinds(outcome: Result) -> dict[str, tuple[str, ...]]:
         if "skipped" in event.evidence:
             kinds.pop(event.fault, None)
         elif event.entry is not None and (outcome.plan.python_path or PLANNED_FAULT_KEY in event.evidence):
+            # The plan does not list this fault.  A user's code or another fault has injected it during the run.
             kinds[event.fault] = tuple(map(kind_named, str(event.evidence["needs"]).split(",")))
     return kinds
 
 
-def _situations(verdict: Verdict) -> list[str]:
+def _situations_reached(verdict: Verdict) -> list[str]:
+    """Return the rare situations that the run has reached.  A campaign can require that some seed reaches them."""
     return [name for result in verdict.results for name in result.figures.get("situations", [])]
 
 
 def _peer_messages(verdict: Verdict) -> int | None:
+    """Return the number of messages between nodes, or None if the backend has not counted them."""
     counts = (result.figures[PEER_MESSAGES] for result in verdict.results if PEER_MESSAGES in result.figures)
     return next(counts, None)
 
 
-def _explain(outcome: Result, verdict: list[str], kept: str | None) -> list[str]:
-    lines = [outcome_line(outcome), *verdict]
-    return [*lines, f"run: {kept}"] if kept else lines
-
-
-def restart_time(evidence: Evidence) -> float | None:
-    """Return the seconds from the end of the run's last fault until one of the nodes that it killed served again.
-
-    Return None if that fault is no kill, or if no such node served.  After an earlier kill, other faults may be what
-    kept the node from serving.
-    """
-    lifted = [event for _, event in evidence.faults if event.stage == "lifted"]
-    if not lifted:
-        return None
-    last = lifted[-1]
-    entry = next((entry for entry in evidence.header.faults if entry.id == last.fault), None)
-    if entry is None or entry.fault != "kill":
-        return None
-    restarted_ns = last.begun or last.t
-    answers = (op for op in evidence.operations if op.ok and op.node in entry.nodes and op.start_ns >= restarted_ns)
-    served_ns = min((op.end_ns for op in answers), default=None)
-    return None if served_ns is None else (served_ns - restarted_ns) / SECOND
+def _failure_lines(outcome: Result, details: list[str], directory: str | None) -> list[str]:
+    """Return `details` between a headline and the run's directory."""
+    lines = [outcome_line(outcome), *details]
+    return [*lines, f"run: {directory}"] if directory else lines

@@ -1,8 +1,14 @@
-"""Keeps the logs of runs that a search has interrupted, and says how far these runs came.
+"""Keeps the logs of runs that a search has interrupted, and reports how far these runs came.
 
-Such a run lies in store/<campaign>/unfinished/<time>-<seed>/.  It has no plan.json, history.jsonl or verdict.json, so
-no command takes it for a run, and the next sweep runs its seed again.  The worker writes the directory when it is
-interrupted.  The search reads it after its workers have ended, because an interrupted worker returns no result.
+A run is interrupted by Ctrl-C, or when the sweep's time is over.  Its logs may show why it was slow, or that a node
+hung.  They go to store/<campaign>/unfinished/<time>-<seed>/.  That directory has no plan.json, history.jsonl or
+verdict.json, so no command takes it for a finished run, and the next sweep runs its seed again.
+
+An interrupted worker returns no result, so the information passes through the store:
+
+1. The worker calls `store_interrupted_run` when it gets the interrupt.
+2. After all workers have ended, the search calls `clean_up_abandoned_runs`, in case one had to be killed.
+3. The search then calls `prune_unfinished_runs`, which limits the number of directories, and gives a line to print.
 """
 
 from __future__ import annotations
@@ -23,11 +29,11 @@ from harness.shrink.draft import clear_drafts
 from harness.support.system import local_backend
 
 FOLDER = "unfinished"
-REACHED = "reached.json"
+PROGRESS_FILE = "reached.json"
 HISTORY_SO_FAR = "history-so-far.jsonl"
 KEPT_MAX = 10
-"""A store keeps so many unfinished runs."""
-DOING = {
+"""The maximum number of unfinished runs in a store."""
+PHASE_DESCRIPTIONS = {
     "start": "starting its nodes",
     "load": "in its load",
     "heal": "lifting its faults",
@@ -37,34 +43,36 @@ DOING = {
 }
 
 
-class Reached(msgspec.Struct, frozen=True):
-    """reached.json: how far a run came.  `phase` is empty if its worker was killed, and could not tell.
-
-    `wall_s` is real time.  `run_s` is the time of the last event on the run's own clock, from the start of the load.
-    """
+class RunProgress(msgspec.Struct, frozen=True):
+    """How far an interrupted run came.  This is the content of PROGRESS_FILE."""
 
     campaign: str
     seed: int
     phase: str = ""
+    """A key of PHASE_DESCRIPTIONS, or "" if the worker was killed before it could tell."""
     wall_s: float = 0.0
+    """The wall time since the start of the run."""
     run_s: float = 0.0
+    """The time of the last event on the run's own clock, from the start of the load."""
     load_s: float = 0.0
+    """The planned duration of the load."""
     virtual: bool = False
+    """Whether the run was simulated, so that `run_s` and `load_s` are virtual time."""
 
-    def words(self) -> str:
+    def describe(self) -> str:
         name = f"{self.campaign} seed {self.seed}"
         if not self.phase:
             return f"{name} did not react to the interrupt, and was killed"
-        words = f"{name} was {DOING[self.phase]} after {self.wall_s:.1f} s"
+        text = f"{name} was {PHASE_DESCRIPTIONS[self.phase]} after {self.wall_s:.1f} s"
         if self.phase == "start":
-            return words
+            return text
         if self.virtual:
-            words += f"; it had simulated {self.run_s:.1f} virtual s, and its load lasts {self.load_s:g} virtual s"
-            return words + self._pace()
-        return f"{words}; that was {self.run_s:.1f} s after the start of its load, which lasts {self.load_s:g} s"
+            text += f"; it had simulated {self.run_s:.1f} virtual s, and its load lasts {self.load_s:g} virtual s"
+            return text + self._hint_if_slow()
+        return f"{text}; that was {self.run_s:.1f} s after the start of its load, which lasts {self.load_s:g} s"
 
-    def _pace(self) -> str:
-        """Estimate the time of a simulated load that is slower than real time.  A node that hangs looks the same."""
+    def _hint_if_slow(self) -> str:
+        """Suggest real nodes if the simulation was slower than real time.  A node that hangs looks the same."""
         if self.phase != "load" or not 0 < self.run_s < min(self.wall_s, self.load_s):
             return ""
         whole_load_s = self.wall_s * self.load_s / self.run_s
@@ -74,44 +82,45 @@ class Reached(msgspec.Struct, frozen=True):
 def store_interrupted_run(
     store: Path, plan: Plan, history: History | None, *, run: Path | None, wall_s: float, virtual: bool
 ) -> None:
-    """Keep what an interrupted run has logged.  `run` is its directory, if it has one."""
+    """Store what an interrupted run has logged.  `run` is its directory, if it has one, and is removed."""
     events = history.events if history is not None else []
     phase = next((event.phase for event in reversed(events) if isinstance(event, Phase)), "start")
     run_ns = events[-1].t - load_start_of(history) if history is not None and events else 0
-    reached = Reached(plan.campaign, plan.seed, phase, wall_s, run_ns / SECOND, plan.load_ns / SECOND, virtual)
-    _keep(store, reached, run, history)
+    progress = RunProgress(plan.campaign, plan.seed, phase, wall_s, run_ns / SECOND, plan.load_ns / SECOND, virtual)
+    _move_to_unfinished(store, progress, run, history)
 
 
 def clean_up_abandoned_runs(store: Path, campaign: str, seeds: Iterable[int]) -> None:
-    """Clear up what killed workers have left of these seeds: keep the logs of a run, and remove half a search."""
+    """Clean up the directories that killed workers have left of these seeds."""
     for seed in seeds:
-        for run in list((store / safe_name(campaign)).glob(f"*Z-{seed}")):
-            if (run / VERDICT).is_file():
+        for run in list((store / safe_name(campaign)).glob(f"*Z-{seed}")):  # the name is <UTC time>-<seed>
+            if (run / VERDICT).is_file():  # the run has finished, but a shrink may have left temporary files
                 clear_drafts(run)
-            elif (run / PLAN).is_file():
-                _keep(store, Reached(campaign, seed), run, None)
+            elif (run / PLAN).is_file():  # the run has started, and may have logs
+                _move_to_unfinished(store, RunProgress(campaign, seed), run, None)
             else:
                 remove_run(run)
 
 
-def _keep(store: Path, reached: Reached, run: Path | None, history: History | None) -> None:
-    kept = store / safe_name(reached.campaign) / FOLDER / f"{stamp()}-{reached.seed}"
-    with suppress(OSError):  # a full store must not hide the interrupt
-        kept.mkdir(parents=True)
-        (kept / REACHED).write_bytes(msgspec.json.encode(reached) + b"\n")
-        for path in list(run.iterdir()) if run is not None else ():
+def _move_to_unfinished(store: Path, progress: RunProgress, run: Path | None, history: History | None) -> None:
+    target = store / safe_name(progress.campaign) / FOLDER / f"{stamp()}-{progress.seed}"
+    with suppress(OSError):  # a full disk must not replace the KeyboardInterrupt that is being handled
+        target.mkdir(parents=True)
+        (target / PROGRESS_FILE).write_bytes(msgspec.json.encode(progress) + b"\n")
+        files = list(run.iterdir()) if run is not None else []
+        for path in files:
             if path.name not in (PLAN, VERDICT):  # the history's header has the plan, too
-                path.rename(kept / (HISTORY_SO_FAR if path.name == HISTORY else path.name))
+                path.rename(target / (HISTORY_SO_FAR if path.name == HISTORY else path.name))
         if history is not None and (log := log_lines(history)):
-            (kept / LOG).write_bytes("\n".join([*log, ""]).encode(errors="replace"))
-        if history is not None and run is None and reached.phase not in ("start", "load"):
-            _write_history(history, kept / HISTORY_SO_FAR)
+            (target / LOG).write_bytes("\n".join([*log, ""]).encode(errors="replace"))
+        # A run without a directory has its history only in memory.  After the load, it may show a failed recovery.
+        if history is not None and run is None and progress.phase not in ("start", "load"):
+            _write_history(history, target / HISTORY_SO_FAR)
     if run is not None:
         remove_run(run)
 
 
 def _write_history(history: History, path: Path) -> None:
-    """A simulated run has no directory of its own.  After its heal, its events may show nodes that do not recover."""
     with path.open("w", encoding="utf-8") as stream:
         writer = HistoryWriter(stream)
         writer.header(history.header)
@@ -120,27 +129,34 @@ def _write_history(history: History, path: Path) -> None:
 
 
 def prune_unfinished_runs(store: Path, *, since: str) -> list[str]:
-    """Remove all but KEPT_MAX unfinished runs.  Return a line about the longest of those after the stamp `since`."""
-    newest_first = sorted((path.parent for path in store.glob(f"*/{FOLDER}/*/{REACHED}")), key=_name, reverse=True)
-    new = {path: found for path in newest_first if path.name >= since and (found := _read(path)) is not None}
-    longest_first = sorted(new, key=lambda path: new[path].wall_s, reverse=True)
-    others = [path for path in newest_first if path not in new]
-    for path in [*longest_first, *others][KEPT_MAX:]:
+    """Delete all but KEPT_MAX unfinished runs, and return a line about the longest of this search, if there is one.
+
+    `since` is the timestamp at which this search began.  Its longest runs are kept first, and then the newest of
+    earlier searches.
+    """
+    directories = [path.parent for path in store.glob(f"*/{FOLDER}/*/{PROGRESS_FILE}")]
+    newest_first = sorted(directories, key=lambda path: path.name, reverse=True)
+    of_this_search: dict[Path, RunProgress] = {}
+    for path in newest_first:
+        if path.name >= since and (progress := _read_progress(path)) is not None:
+            of_this_search[path] = progress
+    longest_first = sorted(of_this_search, key=lambda path: of_this_search[path].wall_s, reverse=True)
+    older = [path for path in newest_first if path not in of_this_search]
+    for path in [*longest_first, *older][KEPT_MAX:]:
         rmtree(path, ignore_errors=True)
-    if not new:
+    if not longest_first:
         return []
+
     longest = longest_first[0]
-    head = "unfinished" if len(new) == 1 else f"the longest of {len(new)} unfinished runs"
-    has_logs = any(path.name != REACHED for path in longest.glob("*"))
-    return [f"{head}: {new[longest].words()}" + (f"; its logs: {longest}" if has_logs else "")]
+    label = "unfinished" if len(longest_first) == 1 else f"the longest of {len(longest_first)} unfinished runs"
+    line = f"{label}: {of_this_search[longest].describe()}"
+    if any(path.name != PROGRESS_FILE for path in longest.glob("*")):
+        line += f"; its logs: {longest}"
+    return [line]
 
 
-def _name(path: Path) -> str:
-    return path.name
-
-
-def _read(kept: Path) -> Reached | None:
+def _read_progress(directory: Path) -> RunProgress | None:
     try:
-        return msgspec.json.decode((kept / REACHED).read_bytes(), type=Reached)
+        return msgspec.json.decode((directory / PROGRESS_FILE).read_bytes(), type=RunProgress)
     except (OSError, msgspec.DecodeError):
         return None

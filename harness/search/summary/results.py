@@ -1,4 +1,11 @@
-"""What a search has found, for each campaign and in all: its figures, and which failures are the same."""
+"""The results of a search: `SweepResult` for one campaign, and `SweepTotals` for all campaigns together.
+
+The search loop fills both while the runs end, and the commands print them afterwards.  Three terms recur:
+
+- A run is *unexpected* if its verdict is not the one that its campaign expects, which is usually "valid".
+- A *situation* is a rare state that a checker can detect.  A campaign can require that some seed reaches it.
+- A *fingerprint* identifies a failure by its shrunk schedule.  A timed sweep counts its distinct failures by them.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +31,9 @@ from harness.search.summary.coverage import Coverage
 
 T = TypeVar("T")
 SEEDS_SHOWN = 10
+"""The maximum number of entries in a printed list of seeds."""
 ALSO_IN = "; another one in "
-"""Follows a fingerprint that two distinct failures have.  The run of the second comes after it."""
+"""If two distinct failures have the same fingerprint, the second is named by the fingerprint, this, and its run."""
 NO_RUN_ENDED = (
     "no run has ended in the time; a longer --for gives a first verdict. "
     "So does `knhk run CAMPAIGN`, which has no such limit, and also shows whether a node hangs"
@@ -33,30 +41,35 @@ NO_RUN_ENDED = (
 
 
 class SweepResult(msgspec.Struct):
-    """The runs of one campaign, and a line of `sweep --json`.  If nothing could run, `lacking` has the reasons."""
+    """The results of one campaign.  `sweep --json` prints it as one line."""
 
     campaign: str
     shows: str
+    """The campaign's description."""
     seeds: int
+    """The number of runs that have a verdict."""
     virtual_s: float
     wall_s: float
     unexpected: list[SeedResult]
     lacking: list[str] = []
+    """Why the whole campaign was skipped.  Empty if a seed has run."""
     unstored: str | None = None
+    """The first error in writing to the store."""
     smallest: list[str] = []
-    """The smallest schedule of `shown` in words, and the command that repeats it."""
+    """The lines that describe the shrunk schedule of `shown`, with the command that reproduces it."""
     situations: dict[str, int] = {}
     """For each situation that the campaign requires, the number of seeds that reached it."""
     fitted: tuple[str, ...] = ()
-    """How the first seed was fitted to the subject and the backend."""
+    """How the campaign was adapted to the subject and the backend, in the first seed that needed it."""
     retried: list[Try] = []
     skipped: dict[int, str] = {}
-    """The seeds that have drawn a plan that cannot run here, with the reason."""
+    """The seeds that were skipped, each with the reason."""
     error: list[str] = []
-    """Why a seed could not run, which ended this campaign: for example, its nodes did not start."""
+    """The lines of the error that has ended the campaign, for example because its nodes did not start."""
 
     @property
     def unreached(self) -> list[str]:
+        """The messages about required situations that no seed has reached, although there were enough seeds."""
         return unreached(self.campaign, self.seeds, self.situations)
 
     @property
@@ -65,21 +78,24 @@ class SweepResult(msgspec.Struct):
 
     @property
     def shown(self) -> SeedResult | None:
-        """The unexpected run that is explained: the first with an anomaly, and an unknown one only if all are."""
+        """The unexpected run to explain in detail: the first with an anomaly, and an unknown one only if all are."""
         return min(self.unexpected, key=lambda run: (not run.anomalies, run.validity == "unknown"), default=None)
 
     def lines(self, *, verbose: bool = False, explained: bool = True) -> list[str]:
-        """Return one line, the unexpected seeds, and if `explained` one of them in detail.  `verbose` has all."""
+        """Return a headline, and a list of the unexpected seeds.
+
+        With `explained`, one of these runs is described in detail.  With `verbose`, all of them are.
+        """
         if self.lacking:
             return [f"{self.campaign}: skipped: {'; '.join(self.lacking)}"]
         if verbose:
             details = [line for run in self.unexpected for line in run.lines]
         elif explained and (shown := self.shown):
             others = [run for run in self.unexpected if run is not shown]
-            details = [*(shown.summary or shown.lines), *_seed_lines(others, prefix="also ")]
+            details = [*(shown.summary or shown.lines), *_seeds_by_failure(others, prefix="also ")]
         else:
-            details = [*_seed_lines(self.unexpected, prefix="")]
-        details += [*self.error, *self.unreached, *(earlier.line() for earlier in self.retried)]
+            details = [*_seeds_by_failure(self.unexpected, prefix="")]
+        details += [*self.error, *self.unreached, *(attempt.line() for attempt in self.retried)]
         if self.unstored is not None:
             details.append(f"not stored: {self.unstored}")
         details += self.smallest
@@ -95,73 +111,85 @@ class SweepResult(msgspec.Struct):
         if self.skipped:
             first_reason = next(iter(self.skipped.values()))
             line += f"; {len(self.skipped)} seeds skipped: {first_reason}"
-        if verbose and self.fitted and not self.unexpected:  # a failure lists its own
+        if verbose and self.fitted and not self.unexpected:  # the lines of an unexpected run already say this
             line += f"; fitted: {'; '.join(self.fitted)}"
         return line
 
 
 @dataclass
 class SweepTotals:
-    """The figures of a search.  `ledger` has its outcomes, which alone decide the result.
+    """The results of a whole search.
 
-    The properties are views of the ledger.  `repeated` counts the batches whose worker died.  `abandoned` names the
-    batches that outlasted the grace.
-
-    A timed sweep also has fingerprints: `failures` has the campaign and backend that first showed each, and `kept` its
-    stored run.  `unshrunk` names the first run of each anomaly that has no fingerprint yet, and `kept_whole` has their
-    directories.
+    Only the `ledger` decides whether the search has passed, and most properties are views of it.  The other fields are
+    for the output.
     """
 
     ledger: Ledger = field(default_factory=Ledger)
+    """The outcome of each seed, added up by campaign and by claim."""
+    coverage: Coverage = field(default_factory=Coverage)
+
+    # Time and size
     begun: float = 0.0
     ended: float = 0.0
+    """`begun` and `ended` are the monotonic times of the search loop's start and end."""
     spent_before_s: float = 0.0
-    """The part of `--for` that went to the known failures and to runs on another backend, before `begun`."""
+    """The part of `--for` that was used before `begun`, for known failures and for runs on another backend."""
+    runs_asked: int | None = None
+    """The value of `--runs`."""
     virtual_s: float = 0.0
     last_seed: int = 0
+    """The highest seed that has run, apart from those of the campaign `partial-faults`."""
     next_listed_seeds: dict[str, int] = field(default_factory=dict)
-    """By backend, where a later sweep goes on in the list of partial faults.  `last_seed` is of the other campaigns."""
-    failures: dict[str, tuple[str, str]] = field(default_factory=dict)
-    unshrunk: list[str] = field(default_factory=list)
-    coverage: Coverage = field(default_factory=Coverage)
-    retried_batches: int = 0
+    """By backend, the seed of `partial-faults` at which a later sweep should continue."""
+    extent: Extent = field(default_factory=Extent)
+    """The maximum of each size, such as the number of nodes, over all valid runs."""
+    reached: Counter[str] = field(default_factory=Counter)
+    """How many runs have reached each situation."""
+    real_runs: int = 0
+    """The number of runs on real nodes."""
+    full_runs: int = 0
+    """How many of the `real_runs` had their machine filled by outside load."""
     max_clusters: int = 0
     """The greatest number of real clusters that shared a machine."""
+
+    # The opening of a timed sweep, which has a short run for each claim
+    opening_left: dict[str, float] = field(default_factory=dict)
+    """The campaigns of the opening that had no run, each with the seconds that it would take."""
+    opening_ended_s: float | None = None
+    """When the last run of the opening ended, counted from `begun`."""
+
+    # The failures of a timed sweep
+    failures: dict[str, tuple[str, str]] = field(default_factory=dict)
+    """By fingerprint, the campaign and the backend that first showed the failure."""
     kept: dict[str, str] = field(default_factory=dict)
+    """By fingerprint, the directory of the stored run."""
+    only_unknown: set[str] = field(default_factory=set)
+    """The fingerprints in `failures` that belong to unknown runs.  The summary does not call them failures."""
+    unshrunk: list[str] = field(default_factory=list)
+    """The name of the first run of each anomaly that has no fingerprint, because it was not shrunk to the end."""
     kept_whole: dict[str, str] = field(default_factory=dict)
+    """The directory of each run in `unshrunk` that was stored."""
+    unshrunk_anomalies: dict[str, str] = field(default_factory=dict)
+    """The main anomaly of each invalid run in `unshrunk`.  No other failure has it, so each counts as distinct."""
     not_compared: dict[str, str] = field(default_factory=dict)
-    """The other failed runs that may be further bugs, each with its directory."""
+    """The other failed runs without a fingerprint, each with its directory.  Each may be a further bug."""
     beyond_limit: int = 0
-    """The failed runs that were neither compared nor stored."""
+    """The number of failed runs that were neither compared nor stored, because the store has a limit for them."""
     known: list[str] = field(default_factory=list)
     """Lines about the failures that were known before the sweep."""
     returned: list[str] = field(default_factory=list)
-    """The directories of the runs in which a bug of the corpus has shown."""
+    """The directories of the runs that have reproduced a bug of the corpus."""
+
+    # Problems of the search itself
+    retried_batches: int = 0
+    """The number of jobs that were retried because their worker died."""
     abandoned: list[str] = field(default_factory=list)
+    """The names of the batches that had not ended when the search did."""
+    why_abandoned: str = "the time was over"
     unfinished: list[str] = field(default_factory=list)
     """Lines that say how far the interrupted runs came, and where their logs are."""
-    opening_left: dict[str, float] = field(default_factory=dict)
-    """The campaigns of a timed sweep's opening that had no run, each with the seconds that it would take."""
-    opening_spent_s: float = 0.0
-    """The time that the other campaigns of the opening took."""
-    opening_ended_s: float | None = None
-    """When the last run of the opening ended, counted from `begun`."""
-    only_unknown: set[str] = field(default_factory=set)
-    """The fingerprints in `failures` that are those of unknown runs.  The summary does not call them failures."""
     not_started: list[str] = field(default_factory=list)
-    """The seeds that were left out because their nodes did not start, each with the reason."""
-    real_runs: int = 0
-    full_runs: int = 0
-    """The runs on real nodes, and those of them in which outside load filled the machine."""
-    unshrunk_anomalies: dict[str, str] = field(default_factory=dict)
-    """The main anomaly of each invalid run in `unshrunk`.  No other failure has it, so each is a distinct one."""
-    extent: Extent = field(default_factory=Extent)
-    """The most that any valid run has had."""
-    reached: Counter[str] = field(default_factory=Counter)
-    """How many runs have reached each rare situation."""
-    runs_asked: int | None = None
-    """The number of `--runs`."""
-    why_abandoned: str = "the time was over"
+    """The seeds that were skipped because their nodes did not start, each with the reason."""
     refused_workers: list[str] = field(default_factory=list)
     """A line for each Dask worker that was not used."""
 
@@ -171,6 +199,7 @@ class SweepTotals:
 
     @property
     def seeds(self) -> int:
+        """The number of runs that have a verdict."""
         return self.ledger.runs
 
     @property
@@ -179,38 +208,26 @@ class SweepTotals:
 
     @property
     def failed(self) -> Counter[str]:
-        """The unexpected verdicts.  A valid run whose campaign expects an anomaly counts as "invalid"."""
-        return +Counter(invalid=self.ledger.failed_runs, unknown=self.ledger.unknown_runs)
+        """The number of unexpected runs by verdict.  A valid run that should have failed counts as "invalid"."""
+        return +Counter(invalid=self.ledger.failed_runs, unknown=self.ledger.unknown_runs)  # `+` drops zero counts
 
     @property
     def has_failure(self) -> bool:
         return self.ledger.failed_runs > 0
 
     @property
-    def faults(self) -> int:
-        """The runs that had faults."""
-        return sum(tally.with_faults for tally in self.ledger.campaigns.values())
-
-    @property
-    def idle(self) -> int:
-        return self.ledger.left_out["too-few-answers"]
-
-    @property
-    def skipped(self) -> int:
-        """The other seeds that were left out, although they neither lacked time nor failed to start."""
-        left_out = self.ledger.left_out
-        return left_out.total() - self.idle - left_out["not-started"] - left_out["time-over"]
-
-    @property
     def lost(self) -> list[str]:
+        """A message for each piece of work that should have given a verdict, and has not."""
         return self.ledger.lost
 
     @property
     def errors(self) -> dict[str, list[str]]:
+        """The lines of the error, for each campaign that could not run."""
         return self.ledger.errors
 
     @property
     def unstored(self) -> str | None:
+        """The first error in writing to the store."""
         return self.ledger.unstored
 
     @property
@@ -218,37 +235,27 @@ class SweepTotals:
         return self.ledger.interrupted
 
     @property
-    def stopped(self) -> str | None:
-        return self.ledger.stopped
-
-    @property
-    def must_test_claims(self) -> bool:
-        return self.ledger.must_test_claims
-
-    @property
     def unreached(self) -> list[str]:
+        """The messages about required situations that no seed has reached."""
         return [reason.words for reason in conclude(self.ledger).reasons if reason.topic == "situation"]
 
     @property
     def situations(self) -> Counter[str]:
-        """The runs of any campaign that have reached each situation which some campaign requires."""
-        reached: Counter[str] = Counter()
+        """For each situation that some campaign requires, how many runs of any campaign have reached it."""
+        required: Counter[str] = Counter()
         for tally in self.ledger.campaigns.values():
-            reached.update(tally.situations)
-        return Counter({name: max(runs, self.reached[name]) for name, runs in reached.items()})
+            required.update(tally.situations)
+        return Counter({name: max(runs, self.reached[name]) for name, runs in required.items()})
 
     @property
     def campaigns(self) -> int:
-        """The campaigns that can run here."""
+        """The number of campaigns that can run here."""
         return sum(not tally.obstacle or tally.judged > 0 for tally in self.ledger.campaigns.values())
 
     @property
     def without_run(self) -> list[str]:
+        """The campaigns that can run here, but that the search did not get to."""
         return self.ledger.unstarted_campaigns
-
-    @property
-    def not_run(self) -> int:
-        return len(self.without_run)
 
     @property
     def distinct_failures(self) -> int:
@@ -260,6 +267,7 @@ class SweepTotals:
         return self.seeds / max((self.ended or time.monotonic()) - self.begun, 0.001)
 
     def state(self) -> str:
+        """Return a line with the main figures, for the summary."""
         line = f"seeds: {self.seeds}, {self.rate:.2g} per second; virtual hours: {self.virtual_s / 3600:.1f}"
         if self.failed and not self.failures:
             return f"{line}; not as expected: {self.failed.total()}"
@@ -269,29 +277,33 @@ class SweepTotals:
         return line
 
     def progress(self) -> str:
-        """Return the state of a search that goes on, in words that nobody takes for its summary."""
-        after = f"still running after {time.monotonic() - self.begun:.0f} s"
+        """Return the progress line of a running search.  It is worded so that nobody takes it for the summary."""
+        elapsed = f"still running after {time.monotonic() - self.begun:.0f} s"
         if not self.seeds:
-            return f"{after}; no run has ended yet"
+            return f"{elapsed}; no run has ended yet"
         ledger = self.ledger
-        return f"{after}; runs so far: {ledger.runs}, failed: {ledger.failed_runs}, unknown: {ledger.unknown_runs}"
+        return f"{elapsed}; runs so far: {ledger.runs}, failed: {ledger.failed_runs}, unknown: {ledger.unknown_runs}"
 
 
 def failure_of(run: SeedResult) -> str:
-    """Return the verdict, the main anomaly, and the cause of a crash.  Runs that agree in these are one failure."""
+    """Return a label of the run's failure: its verdict, its main anomaly, and the cause if a node has crashed.
+
+    The output groups runs by this label where it has no fingerprints.
+    """
     return ", ".join(filter(None, [run.validity, run.main_anomaly, *run.causes[:1]]))
 
 
 def distinct(failed: Iterable[tuple[T, SeedResult]]) -> list[list[tuple[T, SeedResult]]]:
-    """Group the runs of several campaigns by their failure.  A run without an anomaly has its own reason, and group."""
+    """Group (campaign, run) pairs by `failure_of`.  A run without an anomaly is always a group of its own."""
     groups: dict[object, list[tuple[T, SeedResult]]] = {}
-    for number, (campaign, run) in enumerate(failed):
-        key = failure_of(run) if run.anomalies else number
+    for index, (campaign, run) in enumerate(failed):
+        key = failure_of(run) if run.anomalies else index
         groups.setdefault(key, []).append((campaign, run))
     return list(groups.values())
 
 
-def _seed_lines(results: Iterable[SeedResult], prefix: str) -> Iterator[str]:
+def _seeds_by_failure(results: Iterable[SeedResult], prefix: str) -> Iterator[str]:
+    """Yield a line for each failure, such as "seeds 3, 8: invalid, durability/lost-write"."""
     groups: dict[str, list[str]] = {}
     for result in results:
         groups.setdefault(failure_of(result), []).append(str(result.seed))
@@ -310,4 +322,5 @@ def count_situations(campaign: Campaign, results: Iterable[SeedResult], where: R
 
 
 def reached_line(situations: dict[str, int]) -> str:
+    """Return a line with the number of seeds that reached each situation."""
     return "seeds that reached a rare situation: " + ", ".join(f"{name} {count}" for name, count in situations.items())

@@ -13,7 +13,7 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
 from harness.search.loops.loop import Loop
-from harness.search.scheduling.scheduler import opening_has_ended
+from harness.search.scheduling.opening import opening_has_ended
 from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program

@@ -50,7 +50,7 @@ def test_every_try_is_stored_and_shown(tmp_path, monkeypatch, capsys):
     options = ["-p", "knhk_pytest", "-p", "no:faulthandler", "--capture=sys", "--knhk-seeds=1", "--junitxml=junit.xml"]
     assert pytest.main([*options, "tiny.toml"]) == 0
     output = capsys.readouterr().out
-    assert "repeated: 1 run" in output and "was retried, because load from outside" in output
+    assert "retried: 1 run" in output and "was retried, because load from outside" in output
     junit = (tmp_path / "junit.xml").read_text()
     assert '"knhk-tries" value="2"' in junit and '"knhk-retry-reason" value="outside-load"' in junit
     earlier, last = sorted(tmp_path.glob("store/tiny/*-0"))

@@ -61,7 +61,7 @@ def test_only_lateness_is_in_doubt(answer, share, own, validity, again):
     ],
 )
 def test_a_safety_anomaly_stands_and_so_does_a_deadline_on_an_idle_machine(checkers, share, again, monkeypatch):
-    monkeypatch.setattr(neighbours, "_is_lateness", lambda *_: True)
+    monkeypatch.setattr(neighbours, "_overload_could_explain", lambda *_: True)
     verdict = Verdict("invalid", [CheckResult(name, "invalid", [Anomaly("some", "-", [])]) for name in checkers])
     assert needs_retry_alone(outcome(served("ok", None), share, verdict=verdict)) == again
 
@@ -128,4 +128,4 @@ def test_an_anomaly_whose_try_alone_does_not_end_is_not_green(swept, monkeypatch
     monkeypatch.setattr(loop, "REAL_GRACE_S", 1.5)
     monkeypatch.setattr(loop, "FINISH_S", 0)
     result = swept("slow", 2, Until(0.1))
-    assert result.exit_code == EXIT_UNKNOWN and "no time was left to try it alone" in result.lost[-1]
+    assert result.exit_code == EXIT_UNKNOWN and "no time was left to retry it alone" in result.lost[-1]

@@ -182,7 +182,7 @@ def test_a_killed_worker_leaves_nothing_and_its_seed_runs_again(tmp_path, capsys
     output = capsys.readouterr()
     assert code in (EXIT_VALID, EXIT_UNKNOWN) and "in 1 run on" in output.out  # a busy machine makes the run unknown
     assert "can run 1 of 2 campaigns" in output.err and "skipped torn: " in output.out
-    assert "repeated: the seeds of 1 dead worker" in output.out
+    assert "retried: the seeds of 1 dead worker" in output.out
     assert list(tmp_path.glob("tiny/*Z-0/nodes/**/*.log"))
     assert killed and all(not one.is_running() or one.status() == psutil.STATUS_ZOMBIE for one in killed)
     assert set(leftover_directories()) <= set(before)

@@ -77,7 +77,7 @@ def test_the_schedule_says_in_words_what_a_power_loss_waits_for(tmp_path):
 @pytest.mark.parametrize("way", ["refuses", "needs-a-peer"])
 def test_a_run_of_a_node_that_does_not_serve_alone_is_skipped_and_not_repeated(tmp_path, way, name):
     swept = totals(campaign(name), where(tmp_path, way), range(5))
-    assert (swept.skipped, swept.seeds, swept.not_started) == (1, 0, [])
+    assert (swept.ledger.left_out.total(), swept.seeds, swept.not_started) == (1, 0, [])
     assert swept.ledger.campaigns[name].details["one-node-does-not-serve"].startswith(DOES_NOT_SERVE)
 
 

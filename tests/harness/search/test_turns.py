@@ -16,9 +16,10 @@ from harness.plan.reading import read_lines
 from harness.run.execution import execute
 from harness.run.records.store import COUNTED, Counted
 from harness.search.failures.triage import ShrinkResult
+from harness.search.scheduling.opening import unfinished_opening
 from harness.search.scheduling.redundant_campaigns import without_redundant
-from harness.search.scheduling.scheduler import next_campaign, unfinished_opening
-from harness.search.scheduling.time_shares import CLASSES
+from harness.search.scheduling.scheduler import next_campaign
+from harness.search.scheduling.time_shares import TIME_SHARES
 from harness.search.search import search
 from harness.search.seeds.result_builder import restart_time
 from harness.search.seeds.seed import SeedResult, run_seed
@@ -113,7 +114,7 @@ def test_each_class_of_cost_gets_its_share_and_a_short_sweep_has_no_long_run():
         progress = next_campaign(campaigns)
         end_a_run(progress, 10.0 if progress.name in costly else 1.0)
     shares = {progress.name: progress.spent_s / 3000 for progress in campaigns if progress.name in costly}
-    assert shares == pytest.approx({name: CLASSES[name].share for name in costly}, abs=0.005)
+    assert shares == pytest.approx({name: TIME_SHARES[name].share for name in costly}, abs=0.005)
 
 
 def test_only_listed_campaigns_leave_real_nodes_and_no_covered_one_is_needed_for_a_claim():

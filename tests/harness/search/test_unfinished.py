@@ -93,5 +93,5 @@ def test_a_line_of_progress_does_not_look_like_the_summary():
 
 @pytest.mark.parametrize(("wall_s", "run_s", "is_slow"), [(29.0, 1.0, True), (0.5, 1.0, False), (29.0, 0.0, False)])
 def test_a_simulated_run_that_is_slower_than_real_time_says_how_long_it_would_take(wall_s, run_s, is_slow):
-    words = unfinished.Reached("tiny", 0, "load", wall_s, run_s, load_s=4.0, virtual=True).words()
+    words = unfinished.RunProgress("tiny", 0, "load", wall_s, run_s, load_s=4.0, virtual=True).describe()
     assert ("at that pace the load takes 116 s" in words) == ("--backend local" in words) == is_slow
