@@ -1,10 +1,16 @@
-"""The signature of a failure, by which the output groups failed runs.
+"""Decides whether two failed runs are duplicates, so that a sweep and the report show each bug once.
 
-A signature has the leading *symptom* of a run, and the *shape* of its smallest schedule.  Two failures are duplicates
-if they have the same symptom, and either that symptom names a place in the code, or their shapes are alike.
+Failures are compared by their `FailureSignature`, which has two parts:
 
-Similarity only groups the output.  Two bugs can have one signature, and one bug can have several.  So only a run may
-close a failure: `accepted` and `replay_stored` make these runs.
+    symptom  the run's main anomaly, such as "durability/lost-write", with the cause if a node crashed
+    shape    the kinds of faults, the kinds of writes and the size of the run's smallest schedule (its shrunk plan)
+
+Two failures are duplicates if they have the same symptom, and either that symptom names a place in the code, or their
+shapes are similar.  For example, two crashes at `log.py:17` are duplicates, whatever their faults.  Two lost writes are
+no duplicates if one needs a kill and the other a partition.
+
+Similarity only groups the output, because two bugs can have one signature, and one bug can have several.  Only a run
+may close a failure: `known_bugs.accepted` and `known_bugs.replay_stored` make those runs.
 """
 
 from __future__ import annotations
@@ -24,17 +30,25 @@ from harness.fit.fit import fault_kinds
 from harness.plan.plan import Plan
 
 SIZE_FACTOR = 3
-"""A bug that needs 65 writes is not the one that needs a single write.  But a few steps often stay by chance."""
+"""The maximum ratio between the sizes of two similar schedules.
+
+A bug that needs 65 writes is not the bug that needs a single write.  But shrinking often leaves a few needless steps.
+"""
 ON_SOME_NODES = "on some nodes"
-_LINE = re.compile(r"\S+:\d+")
+"""The cause of a lost write that some nodes still have."""
+_SOURCE_LINE = re.compile(r"\S+:\d+")
+"""Matches a file with a line number, such as "log.py:17"."""
 
 
 class Symptom(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """An anomaly such as "crashes/node-crashed", and what tells it from other anomalies of that name.
+    """An anomaly such as "crashes/node-crashed", and the `cause` that tells it from other anomalies of that name.
 
-    The `cause` of a crash has the deepest frame of the user's code, if the crash names one.  That of a missed budget
-    is the budget's name.  A lost write that another node still has is ON_SOME_NODES: it was not replicated, which is
-    another bug than a loss of all copies.  Most anomalies have no cause.
+    Most anomalies have no cause.  These have one:
+
+    - A crash.  Its cause includes the deepest frame of the user's code, if the crash names one.
+    - A missed budget.  Its cause is the budget's name.
+    - A lost write that another node still has.  Its cause is ON_SOME_NODES, because a write that was not replicated
+      is a different bug from the loss of all copies.
     """
 
     anomaly: str
@@ -42,11 +56,11 @@ class Symptom(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fi
 
     @property
     def has_line(self) -> bool:
-        """Whether the cause has a line of code, which any edit may move."""
-        return bool(_LINE.search(self.cause))
+        """Whether the cause names a line of code.  Any edit of that file may change such a cause."""
+        return bool(_SOURCE_LINE.search(self.cause))
 
     def may_have_moved_to(self, other: Symptom) -> bool:
-        """Whether `other` differs at most in the file, the function and the line of its cause."""
+        """Return whether `other` differs at most in the file, the function and the line of its cause."""
         return self.anomaly == other.anomaly and _without_place(self.cause) == _without_place(other.cause)
 
     def __str__(self) -> str:
@@ -54,96 +68,110 @@ class Symptom(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fi
 
 
 def _without_place(cause: str) -> str:
-    """A cause that ends with its line has the form "KeyError function file.py:3"."""
+    """Return the cause without its place in the code.  For example, "KeyError apply log.py:17" becomes "KeyError"."""
     words = cause.split()
-    if words and _LINE.fullmatch(words[-1]):
+    if words and _SOURCE_LINE.fullmatch(words[-1]):
         return words[0]
-    return " ".join(word for word in words if not _LINE.fullmatch(word))
+    return " ".join(word for word in words if not _SOURCE_LINE.fullmatch(word))
 
 
 def symptoms_of(plan: Plan, verdict: Verdict) -> list[Symptom]:
-    """Return the symptoms of a run that its campaign does not expect, each once, and the leading one first."""
-    found = [
+    """Return the distinct symptoms of a run that its campaign does not allow, with the main anomaly first."""
+    symptoms = [
         Symptom(f"{result.checker}/{anomaly.name}", _cause_of(anomaly, plan))
         for result in verdict.results
         for anomaly in result.anomalies
         if anomaly.name not in plan.expect.allowed
     ]
-    order = targets(failing_anomalies(verdict), verdict)
-    return sorted(dict.fromkeys(found), key=lambda symptom: order.index(symptom.anomaly))
+    ranked_anomalies = targets(failing_anomalies(verdict), verdict)
+    return sorted(dict.fromkeys(symptoms), key=lambda symptom: ranked_anomalies.index(symptom.anomaly))
 
 
 def _cause_of(anomaly: Anomaly, plan: Plan) -> str:
+    """Return the `Symptom.cause` of an anomaly, or "" if it has none."""
     if anomaly.name == LOST_WRITE and 0 < len(anomaly.data.get("nodes", ())) < len(plan.core):
         return ON_SOME_NODES
+    if cause := anomaly.data.get("cause"):
+        return str(cause)
     budget = anomaly.data.get("budget")
-    return str(anomaly.data.get("cause") or (budget if isinstance(budget, str) else ""))
+    return budget if isinstance(budget, str) else ""
 
 
 def crash_places(verdict: Verdict) -> dict[str, str]:
-    """Return the causes that name a place in the code, each with its anomaly, such as "crashes/node-crashed".
+    """Return the causes that name a place in the code, each mapped to its anomaly, such as "crashes/node-crashed".
 
-    A failed assertion or invariant has a place.  A crash has one only with a line of code: "signal SIGSEGV" fits any
-    bug.  A failed test command names only the command.
+    A failed assertion or invariant always names a place.  A crash and a failed test command name one only if their
+    cause has a line of code: "signal SIGSEGV", or the name of a command, fits any bug.
     """
-    leading_causes = causes(verdict)
+    main_causes = causes(verdict)
     places = {}
     for result in verdict.results:
         for anomaly in result.anomalies:
             cause = str(anomaly.data.get("cause"))
-            names_place = bool(_LINE.search(cause)) or result.checker not in (crashes.NAME, commands.NAME)
-            if cause in leading_causes and names_place:
+            needs_line = result.checker in (crashes.NAME, commands.NAME)
+            names_place = not needs_line or bool(_SOURCE_LINE.search(cause))
+            if cause in main_causes and names_place:
                 places[cause] = f"{result.checker}/{anomaly.name}"
     return places
 
 
 class Shape(NamedTuple):
-    """What a smallest schedule needs.  Reads are left out, because a final read can take the place of any of them."""
+    """A summary of a smallest schedule: its kinds of faults, its writing actions, and its number of steps.
+
+    A step is an operation or a fault.  The actions leave out reads, because a final read can replace any other read.
+    """
 
     faults: frozenset[str]
     writes: frozenset[str]
     steps: int
 
-    def is_like(self, other: Shape) -> bool:
+    def is_similar_to(self, other: Shape) -> bool:
+        """Return whether both have the same faults and writes, and their sizes differ by at most SIZE_FACTOR."""
         fewer, more = sorted((self.steps, other.steps))
         has_similar_size = more <= SIZE_FACTOR * max(1, fewer)
         return self.faults == other.faults and self.writes == other.writes and has_similar_size
 
 
-def shape_of(smallest: Plan) -> Shape:
+def _shape_of(smallest: Plan) -> Shape:
     faults = frozenset(kind for kinds in fault_kinds(smallest).values() for kind in kinds)
     writes = frozenset(op.action for op in without_questions(smallest).operations if op.action not in QUESTIONS)
     return Shape(faults, writes, size(smallest))
 
 
 class FailureSignature(NamedTuple):
-    """`shape` is None unless shrinking has finished.  A run without an anomaly has no `symptom`."""
+    """The facts by which two failures are compared."""
 
     symptom: Symptom | None
+    """The main symptom, or None for a run without an anomaly, such as one with an unknown verdict."""
     has_place: bool = False
+    """Whether a cause of the run names a place in the code."""
     shape: Shape | None = None
+    """None unless shrinking has finished."""
 
     @property
     def is_complete(self) -> bool:
-        """Whether it can be compared.  An equal anomaly alone says little: many bugs lose a write under a kill."""
+        """Whether it has enough to find duplicates.  The anomaly is not enough: many bugs lose a write under a kill."""
         return self.has_place or self.shape is not None
 
     def is_duplicate_of(self, other: FailureSignature) -> bool:
+        """Return whether the two failures are probably one bug.  An incomplete signature duplicates nothing."""
         if self.symptom != other.symptom:
             return False
         if self.has_place:
             return True
-        return self.shape is not None and other.shape is not None and self.shape.is_like(other.shape)
+        return self.shape is not None and other.shape is not None and self.shape.is_similar_to(other.shape)
 
 
 def signature_of(plan: Plan, verdict: Verdict, *, is_smallest: bool) -> FailureSignature:
-    """Return the signature of a failed run.  `is_smallest` says that shrinking has finished with this plan."""
-    return FailureSignature(
-        leading_symptom(verdict), bool(crash_places(verdict)), shape_of(plan) if is_smallest else None
-    )
+    """Return the signature of a failed run.  `is_smallest` says that `plan` is the result of a finished shrink."""
+    shape = _shape_of(plan) if is_smallest else None
+    return FailureSignature(_main_symptom(verdict), has_place=bool(crash_places(verdict)), shape=shape)
 
 
-def leading_symptom(verdict: Verdict) -> Symptom | None:
+def _main_symptom(verdict: Verdict) -> Symptom | None:
     """Return the anomaly that a small plan shows best, with the cause of the run's first crash."""
-    anomalies = targets(failing_anomalies(verdict), verdict)
-    return Symptom(anomalies[0], next(iter(causes(verdict)), "")) if anomalies else None
+    ranked_anomalies = targets(failing_anomalies(verdict), verdict)
+    if not ranked_anomalies:
+        return None
+    first_cause = next(iter(causes(verdict)), "")
+    return Symptom(ranked_anomalies[0], first_cause)

@@ -46,7 +46,7 @@ class Sweep:
         self.now, self.shapes, self.store, self.seeds = 0.0, {}, store, 0
         monkeypatch.setattr(shrink_time, "time", SimpleNamespace(monotonic=lambda: self.now))
         monkeypatch.setattr(triage_module, "read_failure", self._read)
-        monkeypatch.setattr(triage_module, "_in_words", lambda failed, name: name)
+        monkeypatch.setattr(triage_module, "_describe", lambda failed, name: name)
         monkeypatch.setattr(triage_module, "stored_lines", lambda *_: [])
         self.triage = Triage(SweepTotals(), store, ShrinkTime(120.0, workers=1))
 
