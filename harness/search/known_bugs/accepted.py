@@ -1,18 +1,23 @@
-"""Whether a failed run shows only bugs that the team has accepted.
+"""Decides whether a failed run shows only bugs that the team has accepted, and so does not fail the search.
+
+An accepted bug is a corpus entry with a reason to live with it (`knhk keep --accept`).  Its `Cover` lists the bug's
+*symptoms* (anomalies, with the place of a crash), and the kinds of faults that it needs.  The worker that has made a
+failed run calls `AcceptedBugs.judge`, so each command that searches gets the same answer.
 
 A run is accepted if both of these hold:
 
-1. Each of its symptoms is in the `Cover` of an accepted bug, and the run has the faults that this bug needs.
-2. It passes once those faults are removed or made milder.  If the bug needs two kinds, it must pass without each.
+1. Each of its symptoms is in the cover of an accepted bug, and the run has the faults that this bug needs.
+2. A rerun passes once those faults are removed or made milder.  If the bug needs two kinds, it must pass without each.
 
-If the run still fails without those faults, it is judged by the other accepted bugs in the same way.  What they cannot
-explain is a further bug.  The run without the faults shows that bug alone, so the search reports this run.
+For example, assume that a lost write under a power loss is accepted.  A run that loses a write is rerun with kills in
+place of its power losses.  If it then passes, it is accepted.  If it still fails, the other accepted bugs judge the
+rerun in the same way.  What they cannot explain is a new bug.  The rerun shows that bug alone, so the search reports it
+in place of the first run.
 
-An acceptance counts only while the bug's own schedule still fails.  That run also shows where a crash is now, after
-the code was edited.
+An acceptance counts only while the bug's own plan still fails.  That run also shows to which line a crash has moved
+since the code was edited.
 
-This happens in the worker that made the run, so each command that searches gets the same answer.  It cannot see a
-second bug that has the symptoms and the faults of an accepted one, so each summary says what is covered.
+Cannot see: a second bug that has the symptoms and the faults of an accepted one.  So each summary says what is covered.
 """
 
 from __future__ import annotations
@@ -32,153 +37,177 @@ from harness.run.execution import Result
 from harness.search.failures.signature import ON_SOME_NODES, Symptom, symptoms_of
 from harness.search.known_bugs.corpus_entry import CorpusEntry
 from harness.search.known_bugs.cover import fault_kinds_in, with_only_kinds, without_kinds
-from harness.search.known_bugs.retest import Retest, came_to_its_end, retest, run_if_possible
+from harness.search.known_bugs.retest import Retest, ran_to_completion, retest, run_if_possible
 from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.target import traits_for
 from harness.support.errors import BadInput
 
 NO_COVER = "nothing, because its own schedule came to no verdict"
+"""What the summary says that a bug covers, if the bug's own test could not decide."""
 
 
 class Judgement(NamedTuple):
-    """`file` is that of the accepted bug, or "" if the run is not accepted.
-
-    Then `run` shows the failure best, and `symptoms` are those that no acceptance explains.
-    """
+    """The result of comparing a failed run with the accepted bugs."""
 
     file: str
+    """The corpus file of the accepted bug that explains the run, or "" if the run is not accepted."""
     run: Result
+    """The run to report: the judged one, or a rerun that fails without the faults of an accepted bug."""
     symptoms: list[Symptom]
+    """The symptoms of `run` that no accepted bug explains."""
 
 
 @dataclass
 class AcceptedBugs:
-    """The accepted bugs of one subject, by their files.  Make a new one when the subject's code may have changed."""
+    """The accepted bugs of one subject.  It caches runs, so make a new one when the subject's code may have changed."""
 
     bugs: dict[str, CorpusEntry] = field(default_factory=dict)
-    _symptoms: dict[str, frozenset[Symptom]] = field(default_factory=dict)
-    """What each bug that has been tested covers today.  That is nothing if it no longer shows."""
-
-    def judge(self, run: Result, where: RunTarget) -> Judgement:
-        """Judge a run that has unexpected anomalies."""
-        return self._judge(run, where, list(self.bugs))
+    """The entries, by the names of their files."""
+    _current_symptoms: dict[str, frozenset[Symptom]] = field(default_factory=dict)
+    """For each bug whose own plan has run, the symptoms that it covers today.  It covers none if it no longer shows."""
 
     def add_to_ledger(self, ledger: Ledger) -> None:
+        """Register each bug in the ledger of a search, so that the summary lists it with its cover."""
         for file, bug in self.bugs.items():
             ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted, covers=bug.cover.describe())
 
+    def judge(self, run: Result, where: RunTarget) -> Judgement:
+        """Compare a run that has unexpected anomalies with the accepted bugs.  This may take further runs."""
+        return self._judge(run, where, list(self.bugs))
+
     def accepts(self, run: Result, where: RunTarget) -> bool:
+        """Return whether a failed run shows only accepted bugs."""
         return bool(self.judge(run, where).file)
 
     def retest(self, file: str, where: RunTarget) -> Retest:
-        """Test an accepted bug.  It "shows" only in a run that is accepted.  Raises BadInput."""
+        """Test the accepted bug in `file`.  The state is "shows" only if that run is accepted.  Raises BadInput."""
         result = self._reproduce(file, where)
         if result.run is None or result.state not in ("shows", "fails otherwise"):
             return result
         judgement = self.judge(result.run, where)
         if not judgement.file:
             return result._replace(state="fails otherwise", run=judgement.run)
-        return result if result.state == "shows" else Retest("gone")
+        if result.state == "fails otherwise":  # the run shows only other accepted bugs
+            return Retest("gone")
+        return result
 
     def _judge(self, run: Result, where: RunTarget, files: list[str]) -> Judgement:
+        """Apply the module's two rules to the run, with only the bugs in `files`."""
         symptoms = symptoms_of(run.plan, run.verdict)
         plan = with_ordinary_faults(run)
-        covered = {file: self._covered_by(file, symptoms, plan, where) for file in files}
-        if uncovered := [symptom for symptom in symptoms if not any(symptom in found for found in covered.values())]:
+        covered_by = {file: self._covered_symptoms(file, symptoms, plan, where) for file in files}
+
+        def not_covered_by(bug_files: list[str]) -> list[Symptom]:
+            return [symptom for symptom in symptoms if not any(symptom in covered_by[file] for file in bug_files)]
+
+        if uncovered := not_covered_by(files):
             return Judgement("", run, uncovered)
-        needing_none = [file for file in files if covered[file] and not self.bugs[file].cover.faults]
-        needing_faults = [symptom for symptom in symptoms if not any(symptom in covered[file] for file in needing_none)]
+        # A bug that needs no fault leaves nothing to remove, so its symptoms are accepted without a rerun.
+        faultless_bugs = [file for file in files if covered_by[file] and not self.bugs[file].cover.faults]
+        needing_faults = not_covered_by(faultless_bugs)
         if not needing_faults:
-            return Judgement(next(iter(needing_none), ""), run, [])
-        file = next(file for file in files if needing_faults[0] in covered[file])
+            return Judgement(next(iter(faultless_bugs), ""), run, [])
+        file = next(file for file in files if needing_faults[0] in covered_by[file])
         for kinds in self.bugs[file].cover.faults:
-            if failure := self._failure_without(kinds, file, run, where, files):
-                return failure
+            if rejection := self._rerun_without(kinds, file, run, where, files):
+                return rejection
         return Judgement(file, run, [])
 
-    def _failure_without(
+    def _rerun_without(
         self, kinds: Collection[str], file: str, run: Result, where: RunTarget, files: list[str]
     ) -> Judgement | None:
-        """Run the plan again without the `kinds` of faults that the bug in `file` needs.  Return None if it passes."""
+        """Rerun the plan without the `kinds` of faults that the bug in `file` needs.
+
+        Return None if the rerun passes, or shows only other bugs in `files`.  Otherwise return the failure to report.
+        """
         plan = with_ordinary_faults(run)
         removed = ", ".join(kind for kind in kinds if kind in fault_kinds_in(plan))
         note = f"without the faults that the accepted bug {file} needs: {removed}"
         plan = without_kinds(replace(plan, fitted=(*plan.fitted, note)), kinds)
-        rest = run_if_possible(plan, where)
-        if rest is not None and symptoms_of(rest.plan, rest.verdict):
-            judgement = self._judge(rest, where, [other for other in files if other != file])
+        rerun = run_if_possible(plan, where)
+        if rerun is not None and symptoms_of(rerun.plan, rerun.verdict):
+            judgement = self._judge(rerun, where, [other for other in files if other != file])
             return None if judgement.file else judgement
-        if rest is None or not has_refuted(rest, run):
+        if rerun is None or not _is_conclusive(rerun, run):  # without evidence, the first run stays a failure
             return Judgement("", run, symptoms_of(run.plan, run.verdict))
         return None
 
-    def _covered_by(self, file: str, symptoms: list[Symptom], plan: Plan, where: RunTarget) -> frozenset[Symptom]:
-        """Return those `symptoms` that the bug can have caused in a run of `plan`."""
+    def _covered_symptoms(self, file: str, symptoms: list[Symptom], plan: Plan, where: RunTarget) -> frozenset[Symptom]:
+        """Return those `symptoms` that the bug in `file` can have caused in a run of `plan`."""
         cover = self.bugs[file].cover
-        anomalies = {symptom.anomaly for symptom in cover.symptoms}
-        if not cover.is_possible_in(plan) or not any(symptom.anomaly in anomalies for symptom in symptoms):
+        covered_anomalies = {symptom.anomaly for symptom in cover.symptoms}
+        if not cover.is_possible_in(plan) or not any(symptom.anomaly in covered_anomalies for symptom in symptoms):
             return frozenset()
-        if file not in self._symptoms:
+        if file not in self._current_symptoms:
             with suppress(BadInput):  # the bug's own test says what is wrong
                 self._reproduce(file, where)
-        covered = self._symptoms[file].intersection(symptoms)
+        covered = self._current_symptoms[file].intersection(symptoms)
         if cover.faults and any(traits_for(symptom.anomaly, None).explains_others for symptom in covered):
-            return frozenset(symptoms)  # after a fork anything may follow, so only the run without its faults can tell
+            # Any anomaly may follow from one such as a forked log.  Only the rerun can show whether it is another bug.
+            return frozenset(symptoms)
         return covered
 
     def _reproduce(self, file: str, where: RunTarget) -> Retest:
-        """Run the bug's own schedule, and note what the bug covers today.  Raises BadInput."""
+        """Run the bug's own plan on the bug's own backend, and cache what it covers today.  Raises BadInput."""
         bug = self.bugs[file]
-        self._symptoms[file] = frozenset()
+        self._current_symptoms[file] = frozenset()
         where = replace(where, backend=bug.backend, transport=None)
         if has_virtual_time(bug.backend):
             where = replace(where, subject=where.subject.simulated())
         if obstacle := BACKENDS[bug.backend].setup_obstacle(where.subject):
             return Retest("cannot run", obstacles=(obstacle,))
-        result = retest(_alone(bug), where)
+        result = retest(_isolated(bug), where)
         if result.state == "shows" and result.run is not None:
-            self._symptoms[file] = _symptoms_today(bug, result.run)
+            self._current_symptoms[file] = _updated_symptoms(bug, result.run)
         return result
 
 
 def with_ordinary_faults(run: Result) -> Plan:
-    """Return the plan of the run, in which each fault that reacts to the nodes is replaced by what it did."""
+    """Return the run's plan, with each fault that reacts to the nodes replaced by the fixed faults that it caused.
+
+    The kinds of those can then be compared and removed.  The plan of a run on real nodes stays as it is.
+    """
     if is_reactive(run.plan) and has_virtual_time(run.history.header.backend):
         return frozen(run.plan, run.history)
     return run.plan
 
 
-def has_refuted(passed: Result, failed: Result) -> bool:
-    """Whether each checker that has found an anomaly in the `failed` run has judged the `passed` run."""
-    if not any(op.writes for op in passed.evidence.operations) and came_to_its_end(passed):
-        return True  # its checkers are unknown because they have nothing to judge
-    judges = {result.checker for result in passed.verdict.results if result.validity != "unknown"}
-    return judges.issuperset(result.checker for result in failed.verdict.results if result.anomalies)
+def _is_conclusive(rerun: Result, failed: Result) -> bool:
+    """Return whether each checker that found an anomaly in the `failed` run came to a verdict on its clean `rerun`."""
+    if not any(op.writes for op in rerun.evidence.operations) and ran_to_completion(rerun):
+        return True  # without writes, the checkers are unknown only because they have nothing to judge
+    decided = {result.checker for result in rerun.verdict.results if result.validity != "unknown"}
+    return decided.issuperset(result.checker for result in failed.verdict.results if result.anomalies)
 
 
-def _alone(bug: CorpusEntry) -> CorpusEntry:
-    """Return the bug for a test in which only it can show: the plan before shrinking loses its other faults."""
+def _isolated(bug: CorpusEntry) -> CorpusEntry:
+    """Return the entry prepared for a test in which only this bug can show.
+
+    Its plan before shrinking loses the kinds of faults that the shrunk plan lacks.  The shrunk plan gets back the
+    checkers of those covered symptoms that name a line of code, so that its run shows where these lines are today.
+    """
     whole = bug.before_shrinking
     if whole is None:
         return bug
     if not is_reactive(whole):
         whole = with_only_kinds(whole, fault_kinds_in(bug.plan))
-    checkers = {symptom.anomaly.partition("/")[0] for symptom in bug.cover.symptoms if symptom.has_line}
-    checkers -= {check.name for check in bug.plan.checks}
-    checks = (*bug.plan.checks, *(check for check in whole.checks if check.name in checkers))
+    missing_checkers = {symptom.anomaly.partition("/")[0] for symptom in bug.cover.symptoms if symptom.has_line}
+    missing_checkers -= {check.name for check in bug.plan.checks}
+    checks = (*bug.plan.checks, *(check for check in whole.checks if check.name in missing_checkers))
     return replace(bug, plan=replace(bug.plan, checks=checks), before_shrinking=whole)
 
 
-def _symptoms_today(bug: CorpusEntry, run: Result) -> frozenset[Symptom]:
-    """Return the symptoms of the bug's cover, with the causes that they have in this run of its schedule."""
-    shown = symptoms_of(run.plan, run.verdict)
-    today: set[Symptom] = set()
+def _updated_symptoms(bug: CorpusEntry, run: Result) -> frozenset[Symptom]:
+    """Return the symptoms of the bug's cover, with the causes that they have in this fresh run of the bug's plan."""
+    observed = symptoms_of(run.plan, run.verdict)
+    updated: set[Symptom] = set()
     for symptom in bug.cover.symptoms:
-        if bug.covers is None and not symptom.cause:  # such a file has only the causes of crashes
-            today.update(found for found in shown if found.anomaly == symptom.anomaly)
-            today.add(Symptom(symptom.anomaly, ON_SOME_NODES))
-        if symptom in shown or not symptom.has_line:
-            today.add(symptom)
-        elif moved := next(filter(symptom.may_have_moved_to, shown), None):
-            today.add(moved)
-    return frozenset(today)
+        if bug.covers is None and not symptom.cause:
+            # An entry without a stored cover has only the causes of crashes.  Take the other causes from this run.
+            updated.update(found for found in observed if found.anomaly == symptom.anomaly)
+            updated.add(Symptom(symptom.anomaly, ON_SOME_NODES))
+        if symptom in observed or not symptom.has_line:
+            updated.add(symptom)
+        elif moved := next(filter(symptom.may_have_moved_to, observed), None):
+            updated.add(moved)
+    return frozenset(updated)

@@ -1,8 +1,13 @@
-"""A known bug as data: what a file of the corpus has.  A stored run that has failed can be read as one, too.
+"""The format of a known bug: one JSON file in the corpus, which is the project's folder of regression tests.
 
-The file has the smallest schedule, the trace hash of its run, and the plan before shrinking.  A bug that only real
-nodes show has the whole plan, unless `knhk shrink` has made the run smaller.  `keep` replays such a bug 5 times, and
-stores how often it showed.  The known bugs of the reference mesh are skipped for other subjects.
+`knhk keep` makes a `CorpusEntry` from a failed run, and `retest` later runs its plan to see whether the bug is back.
+`entry_from_run` also lets `retest` test a failed run in the store that nobody has kept.
+
+An entry has the *smallest schedule* of the failure (its plan after shrinking), the trace hash of that run, and the plan
+before shrinking.  A bug that only real nodes show has the whole plan, unless `knhk shrink` has made the run smaller.
+Such a bug may not reproduce in each run.  So `keep` replays it several times, and the entry stores how often it showed.
+
+The field names are the keys of the file, so they must not change.
 """
 
 from __future__ import annotations
@@ -27,72 +32,88 @@ from harness.shrink.smallest import SMALLEST
 from harness.support.errors import require
 
 BEFORE_SHRINKING = "before-shrinking.json"
-"""A run that repeats a smallest schedule has the plan from which that was shrunk in this file."""
-RUNS_MIN, RUNS_MAX, MISS_MAX = 3, 10, 0.05
-"""A test on real nodes has so many runs that it misses its bug with a probability of MISS_MAX, within these limits."""
+"""The file in which a stored replay of a smallest schedule keeps the plan that the schedule was shrunk from."""
+RUNS_MIN, RUNS_MAX = 3, 10
+"""The limits of the number of runs in one test of a bug on real nodes."""
+MISS_PROBABILITY_MAX = 0.05
+"""Within those limits, such a test has enough runs to miss an unfixed bug with at most this probability."""
 
 
 class CorpusEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """A known bug in one sentence, its anomalies, such as "durability/lost-write", and a plan that showed them.
-
-    `subject` is None for the project's subject and "" for the reference mesh.  Otherwise it is the subject file,
-    relative to the entry.  A bug that the simulator does not show has another `backend`, and the whole plan,
-    unless `shrink` has made that smaller.  There, `shown` of `replays` runs showed the bug when it was kept.
-    """
+    """A known bug, with a plan that has shown it."""
 
     bug: str
+    """One sentence that describes the bug."""
     anomalies: list[str]
+    """What the checkers found, such as "durability/lost-write"."""
     plan: Plan
     subject: str | None = None
+    """The subject file, relative to the entry's file.  None means the project's subject, and "" the reference mesh."""
     backend: str = "sim"
     replays: int = 0
     shown: int = 0
+    """For a bug on real nodes: `shown` of `replays` runs reproduced the bug when it was kept."""
     accepted: str = ""
-    """Why the team lives with this bug.  An accepted bug fails nothing."""
+    """Why the team lives with this bug, or "" if it does not.  An accepted bug fails nothing."""
     covers: Cover | None = None
-    """What the acceptance covers.  Files from before 0.8.0 lack it, and so does a bug accepted in an editor."""
+    """Which failures count as this accepted bug.  None before 0.8.0, and if the bug was accepted in an editor."""
     trace_hash: str | None = None
-    """That of the run which showed the bug.  Real nodes have none, and neither have the files from before 0.7.0."""
+    """The trace hash of the run that showed the bug.  None for real nodes, and before 0.7.0."""
     seen_with: list[str] = []
-    """The anomalies that the other checkers find in the same schedule.  Only files of 0.7.0 have them."""
+    """The anomalies that the other checkers find in the same schedule.  Only 0.7.0 wrote this."""
     crash_places: list[str] = []
-    """The causes of its crashes."""
+    """The causes of the run's crashes, such as "KeyError apply log.py:17"."""
     before_shrinking: Plan | None = None
+    """The plan from which `plan` was shrunk."""
 
     @property
     def runs_per_test(self) -> int:
-        """The number of runs of one test."""
+        """The number of runs that must pass before the bug counts as gone."""
         if has_virtual_time(self.backend):
             return 1
-        return next((runs for runs in range(RUNS_MIN, RUNS_MAX) if self.miss_probability(runs) <= MISS_MAX), RUNS_MAX)
+        for runs in range(RUNS_MIN, RUNS_MAX):
+            if self.miss_probability(runs) <= MISS_PROBABILITY_MAX:
+                return runs
+        return RUNS_MAX
 
     @property
     def cover(self) -> Cover:
-        """What an acceptance covers.  Without `covers`, that is the bug's anomalies under any fault of its schedule."""
+        """The stored `covers`, or else a default: the bug's anomalies under any one fault of its schedule."""
         if self.covers is not None:
             return self.covers
         kinds = with_implied(sorted(fault_kinds_in(self.plan)))
         return Cover([*self._symptoms(), *map(Symptom, self.seen_with)], [kinds] if kinds else [])
 
     def _symptoms(self) -> list[Symptom]:
+        """Return each of the bug's anomalies with each of its causes, or once without a cause if it has none."""
         return [Symptom(anomaly, cause) for anomaly in self.anomalies for cause in self._causes_of(anomaly) or [""]]
 
     def _causes_of(self, anomaly: str) -> list[str]:
-        """The plan of a bug on real nodes has several checkers, and most of them give no causes."""
-        return self.crash_places if len(self.plan.checks) == 1 or anomaly.startswith("crashes/") else []
+        """Return the causes that belong to `anomaly`.
+
+        The file does not say which checker gave them.  A shrunk plan has only one checker.  The plan of a bug on real
+        nodes has several, and most of them give no causes, so there the causes are taken to be those of crashes.
+        """
+        if len(self.plan.checks) == 1 or anomaly.startswith("crashes/"):
+            return self.crash_places
+        return []
 
     def is_reproduced_by(self, verdict: Verdict) -> bool:
-        """Whether a run has one of the bug's anomalies.  A crash must be of the same kind, but may have moved."""
-        shown = symptoms_of(self.plan, verdict)
-        for own in self._symptoms():
-            of_name = [symptom for symptom in shown if symptom.anomaly == own.anomaly]
-            if any(not own.cause or own.may_have_moved_to(symptom) for symptom in of_name):
+        """Return whether a run has one of the bug's anomalies.
+
+        A crash must also be of the same kind, such as KeyError.  Its line may differ, because code gets edited.
+        """
+        observed = symptoms_of(self.plan, verdict)
+        for expected in self._symptoms():
+            same_anomaly = [symptom for symptom in observed if symptom.anomaly == expected.anomaly]
+            if any(not expected.cause or expected.may_have_moved_to(symptom) for symptom in same_anomaly):
                 return True
         return False
 
     def miss_probability(self, runs: int) -> float:
-        """The probability that so many runs all miss the unfixed bug, by Laplace's rule of succession."""
-        return prod((self.replays - self.shown + 1 + run) / (self.replays + 2 + run) for run in range(runs))
+        """Return the probability that so many runs all miss the unfixed bug, by Laplace's rule of succession."""
+        misses = self.replays - self.shown
+        return prod((misses + 1 + run) / (self.replays + 2 + run) for run in range(runs))
 
 
 def read_entry(path: Path) -> CorpusEntry:
@@ -109,20 +130,22 @@ def read_entry(path: Path) -> CorpusEntry:
 
 
 def unexpected_anomalies(plan: Plan, verdict: Verdict) -> list[str]:
+    """Return the anomalies of a run that its campaign does not allow, each as "checker/anomaly"."""
     return [name for name in failing_anomalies(verdict) if name.partition("/")[2] not in plan.expect.allowed]
 
 
 def best_evidence(run: Path) -> Path:
-    """Return the run of the smallest schedule, if a stored run has one that shows an anomaly.  Else return `run`."""
-    if (run / SMALLEST / VERDICT).is_file() and failing_anomalies(read_verdict(run / SMALLEST)):
-        return run / SMALLEST
+    """Return the directory of a stored run's smallest schedule, if that shows an anomaly.  Otherwise return `run`."""
+    smallest = run / SMALLEST
+    if (smallest / VERDICT).is_file() and failing_anomalies(read_verdict(smallest)):
+        return smallest
     return run
 
 
 def entry_from_run(run: Path, subject: Path | None = None) -> CorpusEntry:
-    """Return the failure of exactly this stored run, without its subject.  Raises BadInput.
+    """Return an entry for the failed run in the directory `run`, without shrinking it.  Raises BadInput.
 
-    `subject` is the subject file, if the caller knows it.
+    `subject` is the subject file, if the caller knows it.  The entry's own `subject` is left for the caller to set.
     """
     plan, where, _ = read_replay(run, backend=None, subject=subject)
     verdict = read_verdict(run)
@@ -139,7 +162,7 @@ def entry_from_run(run: Path, subject: Path | None = None) -> CorpusEntry:
 
 
 def plan_before_shrinking(run: Path) -> Plan | None:
-    """Return None unless the stored run is one of a smallest schedule.  Raises BadInput."""
+    """Return the plan that a stored run was shrunk from, or None if it is no smallest schedule.  Raises BadInput."""
     is_smallest = run.resolve().name == SMALLEST
     whole_run = run.resolve().parent if is_smallest else run
     if (whole_run / BEFORE_SHRINKING).is_file():

@@ -1,19 +1,23 @@
-"""Finds out what an accepted bug covers.  `keep --accept` does this once, and stores the result with the bug.
+"""Finds the *cover* of an accepted bug: the anomalies and the kinds of faults with which a failure counts as that bug.
 
-1. *Needed faults.*  Each kind of fault is taken out of the smallest schedule.  It is needed if the bug then no longer
-   shows, not even in nearby schedules.
-2. *Alternatives.*  Each other kind that the subject gets takes the place of a needed one, in the same schedule.  So a
-   bug that was found under a partition may also be covered under a pause.  Another fault may need a few more steps, so
-   the plan before shrinking is tried, too.
-3. *Symptoms.*  One bug makes several checkers fail, and a long run has more anomalies than a schedule of three steps.
-   So the subject's campaigns run.  An anomaly is covered if it needs just the bug's faults, and either comes together
-   with the bug's own anomaly, or from the same checker, or is a lost write of another type, if the bug loses writes.
-   A crash is covered only if the smallest schedule has it.
+`knhk keep --accept` calls `find_cover` once, and stores the result in the bug's corpus file.  If a cover is too narrow,
+the accepted bug keeps failing sweeps.  If it is too wide, it hides other bugs.  So it is found by experiments, which
+start from the bug's *smallest schedule* (its shrunk plan), and have three steps:
 
-A sweep that learned from any failure would accept each other bug with the same anomaly.  That is why the alternatives
-must show the bug in its own schedules.
+1. *Needed faults.*  Remove each kind of fault from the smallest schedule in turn.  The kind is needed if the bug then
+   no longer shows, not even with other times and seeds.
+2. *Alternatives.*  Replace each needed kind by each other kind that the subject's campaigns have.  So a bug that was
+   found under a partition may also be covered under a pause.  Another fault may need a few more operations to show the
+   bug, so the plan before shrinking is tried, too.
+3. *Further symptoms.*  Run the subject's campaigns, because one bug makes several checkers fail, and a long run has
+   more anomalies than a schedule of three steps.  An anomaly is added if it needs exactly the bug's faults, and is
+   related to the bug: it occurs in one run with a covered anomaly, or comes from the same checker, or both are lost
+   writes.  A crash is covered only if the smallest schedule has it.
 
-Runs on real nodes are slow, and a pass proves little.  So they get only the first step.
+Step 2 uses only the bug's own plans.  If it learned from any failure of a campaign, the cover would grow to include
+each other bug with the same anomaly.
+
+A bug on real nodes gets only step 1, because those runs are slow, and a pass proves little.
 """
 
 from __future__ import annotations
@@ -47,155 +51,194 @@ from harness.search.known_bugs.cover import (
     with_only_kinds,
     without_kinds,
 )
-from harness.search.known_bugs.nearby import Tries, nearby_schedules
+from harness.search.known_bugs.nearby import TryLimits, nearby_schedules
 from harness.search.known_bugs.retest import run_if_possible
-from harness.search.known_bugs.substitutes import samples_by_kind, with_substitute
+from harness.search.known_bugs.substitutes import samples_by_kind, substituted_plans
 from harness.shrink.frozen import is_reactive
 from harness.shrink.target import checker_of
 from harness.support.errors import BadInput
 from harness.support.progress import state_of
 
-NEARBY_TRIES = Tries(short=8, long=1)
+NEARBY_TRIES = TryLimits(short=8, long=1)
+"""How many variations of a plan must pass in step 1 before the removed fault counts as needed."""
 SEEDS = 8
-RUNS_WITHOUT_NEWS = 40
-"""The search for further symptoms ends after so many runs without a new one."""
-ONLY_TIMING = {kind_named("latency"), kind_named("slow-disk")}
-"""These faults only widen the races that any run has."""
+"""The number of plans to take from a campaign whose seeds differ much, such as a swarm."""
+RUNS_WITHOUT_NEW_SYMPTOM = 40
+"""Step 3 ends after this many runs in a row that add nothing."""
+TIMING_KINDS = {kind_named("latency"), kind_named("slow-disk")}
+"""The kinds of faults that only widen the races that any run has.  They stay where other faults are removed."""
 LOST_WRITES = {f"{checker}/{name}" for checker, names in (LOSSES | UNCITED_LOSSES).items() for name in names}
-STEP_S = 60.0
-"""The work seconds after which a step ends early, for a slow server.  The cover is then narrower."""
+"""The anomalies that report a lost write.  Each data type has its own name for that."""
+STEP_WORK_S_MAX = 60.0
+"""The limit of each step in work seconds, which are counted, and not timed.  A slow server gets a narrower cover."""
 PROGRESS_EVERY_S = 10.0
 
 
 def find_cover(bug: CorpusEntry, where: RunTarget, campaigns: Iterable[Path]) -> Cover | None:
-    """Return the cover of a bug, or None if its schedule does not show it.  `campaigns` are the project's."""
+    """Return the cover of a bug, or None if its plan no longer reproduces it.  `campaigns` are the project's files."""
     with state_of("which faults show the bug", every_s=PROGRESS_EVERY_S) as show_progress:
         return _Experiments(bug, where, show_progress).find_cover(campaigns)
 
 
 class _Experiments:
+    """The runs that find the cover of one bug."""
+
     def __init__(self, bug: CorpusEntry, where: RunTarget, show_progress: Callable[[float, str], None]) -> None:
         self._bug, self._where, self._show_progress = bug, where, show_progress
         self._is_simulated = has_virtual_time(where.backend)
-        self._runs = self._steps = 0
-        self._this_step = WorkMeter()
+        self._run_count = 0
+        self._step = 0
+        self._step_work = WorkMeter()
         self._own_symptoms: set[Symptom] = set()
+        """The anomalies of the corpus entry, with the causes that they have today."""
 
     def find_cover(self, campaigns: Iterable[Path]) -> Cover | None:
         self._begin_step()
-        smallest = self._reproduce()
-        if smallest is None:
+        smallest_run = self._reproduce()
+        if smallest_run is None:
             return None
-        symptoms = symptoms_of(smallest.plan, smallest.verdict)
+        symptoms = symptoms_of(smallest_run.plan, smallest_run.verdict)
         self._own_symptoms = {symptom for symptom in symptoms if symptom.anomaly in self._bug.anomalies}
-        plan = self._with_needed_faults(with_ordinary_faults(smallest))
-        needs = _needs_of(plan)
+        plan = self._with_needed_faults(with_ordinary_faults(smallest_run))
+        needs = _fault_needs(plan)
         if not self._is_simulated:
             return Cover(symptoms, [with_implied(sorted(fault_kinds_in(plan)))] if needs else [])
-        plans = list(_plans_of(campaigns, self._where))
+        campaign_plans = list(_campaign_plans(campaigns, self._where))
+
         self._begin_step()
-        schedules = [plan]
+        bug_plans = [plan]
         if self._bug.before_shrinking is not None:
-            plans.insert(0, with_changed_subject(self._bug.before_shrinking, self._where)[0])
-            schedules += self._whole_schedule(plans[0], fault_kinds_in(plan))
-        cover = Cover(symptoms, [self._with_alternatives(kinds, schedules, plans) for kinds in needs])
+            before_shrinking, _ = with_changed_subject(self._bug.before_shrinking, self._where)
+            campaign_plans.insert(0, before_shrinking)
+            if (unshrunk := self._unshrunk_plan(before_shrinking, fault_kinds_in(plan))) is not None:
+                bug_plans.append(unshrunk)
+        cover = Cover(symptoms, [self._with_alternatives(kinds, bug_plans, campaign_plans) for kinds in needs])
+
         self._begin_step()
-        return replace(cover, symptoms=list(dict.fromkeys([*symptoms, *self._further_symptoms(cover, plans)])))
+        further_symptoms = list(self._further_symptoms(cover, campaign_plans))
+        return replace(cover, symptoms=list(dict.fromkeys([*symptoms, *further_symptoms])))
+
+    # Step 1
 
     def _reproduce(self) -> Result | None:
-        """Return a run that shows the bug, with all the checkers of its campaign."""
+        """Return a run of the bug's plan that shows the bug, or None.  Prefer one with all checkers of its campaign."""
         plan, _ = with_changed_subject(self._bug.plan, self._where)
-        whole = self._bug.before_shrinking or plan
-        plans = [replace(plan, checks=whole.checks), plan] * self._bug.runs_per_test
-        runs = filter(None, map(self._run, plans))
-        return next((run for run in runs if self._bug.is_reproduced_by(run.verdict)), None)
+        all_checks = (self._bug.before_shrinking or plan).checks
+        attempts = [replace(plan, checks=all_checks), plan] * self._bug.runs_per_test
+        return next((run for run in self._run_each(attempts) if self._bug.is_reproduced_by(run.verdict)), None)
 
     def _with_needed_faults(self, plan: Plan) -> Plan:
         """Return a plan that shows the bug with as few kinds of faults as possible."""
         for kinds in kinds_per_fault(plan):
-            first = self._run(without_kinds(plan, kinds))
-            if first is None:
+            run = self._run(without_kinds(plan, kinds))
+            if run is None:
                 continue
-            if self._shows_bug(first):
-                plan = first.plan
-                continue
-            nearby = [near.plan for near in nearby_schedules(first, None, NEARBY_TRIES)] if self._is_simulated else []
-            plan = self._first_with_bug(nearby) or plan
+            if self._shows_bug(run):
+                plan = run.plan
+            elif self._is_simulated:
+                nearby_plans = [nearby.plan for nearby in nearby_schedules(run, None, NEARBY_TRIES)]
+                plan = self._first_with_bug(nearby_plans) or plan
         return plan
 
-    def _whole_schedule(self, before_shrinking: Plan, needed: set[str]) -> Iterator[Plan]:
-        """Yield the plan before shrinking with only the `needed` faults, unless it shows the anomaly without them."""
-        if not needed or (run := self._run(before_shrinking)) is None:
-            return
-        whole = with_only_kinds(with_ordinary_faults(run), needed | ONLY_TIMING)
-        controls = (without_kinds(whole, kinds) for kinds in _needs_of(with_only_kinds(whole, needed)))
-        if all(control is not None and not self._shows_bug(control) for control in map(self._run, controls)):
-            yield whole
+    # Step 2
 
-    def _with_alternatives(self, needed: Sequence[str], schedules: list[Plan], plans: list[Plan]) -> list[str]:
-        """Return the `needed` kinds, and those of the `plans` that show the bug in their place in its `schedules`."""
+    def _unshrunk_plan(self, before_shrinking: Plan, needed: set[str]) -> Plan | None:
+        """Return the plan before shrinking with only the `needed` kinds of faults, for trying alternatives in it.
+
+        Return None if it shows the anomaly even without one of them.  Any alternative would then seem to show the bug.
+        """
+        if not needed:
+            return None
+        run = self._run(before_shrinking)
+        if run is None:
+            return None
+        unshrunk = with_only_kinds(with_ordinary_faults(run), needed | TIMING_KINDS)
+        for kinds in _fault_needs(with_only_kinds(unshrunk, needed)):
+            control = self._run(without_kinds(unshrunk, kinds))
+            if control is None or self._shows_bug(control):
+                return None
+        return unshrunk
+
+    def _with_alternatives(self, needed: Sequence[str], bug_plans: list[Plan], campaign_plans: list[Plan]) -> list[str]:
+        """Return the `needed` kinds, plus each kind in `campaign_plans` that shows the bug when it replaces them."""
         kinds = with_implied(needed)
-        for schedule, (kind, samples) in product(schedules, samples_by_kind(plans).items()):
-            if kind not in kinds and self._first_with_bug(with_substitute(schedule, needed, samples)):
+        for plan, (kind, samples) in product(bug_plans, samples_by_kind(campaign_plans).items()):
+            if kind not in kinds and self._first_with_bug(substituted_plans(plan, needed, samples)):
                 kinds = with_implied([*kinds, kind])
         return kinds
 
-    def _further_symptoms(self, cover: Cover, plans: list[Plan]) -> Iterator[Symptom]:
-        if cover.faults:
-            telling = [plan for plan in plans if cover.is_possible_in(plan) or is_reactive(plan)]
+    # Step 3
+
+    def _further_symptoms(self, cover: Cover, campaign_plans: list[Plan]) -> Iterator[Symptom]:
+        """Yield the symptoms that the bug causes in the campaigns, and that `cover` lacks."""
+        if cover.faults:  # which faults a reactive plan has is known only after its run
+            plans = [plan for plan in campaign_plans if cover.is_possible_in(plan) or is_reactive(plan)]
         else:  # only a run without faults shows that an anomaly needs none
-            telling = [with_only_kinds(plan, ONLY_TIMING) for plan in plans if not is_reactive(plan)]
-        known = set(cover.symptoms)
-        runs_left = RUNS_WITHOUT_NEWS
-        for run in filter(None, map(self._run, _most_varied_first(telling))):
+            plans = [with_only_kinds(plan, TIMING_KINDS) for plan in campaign_plans if not is_reactive(plan)]
+        covered = set(cover.symptoms)
+        runs_left = RUNS_WITHOUT_NEW_SYMPTOM
+        for run in self._run_each(_most_varied_first(plans)):
             symptoms = symptoms_of(run.plan, run.verdict)
-            new = [symptom for symptom in symptoms if symptom not in known and not _is_crash(symptom)]
-            if known.isdisjoint(symptoms):
-                new = [symptom for symptom in new if any(_is_akin(symptom, own) for own in self._own_symptoms)]
+            new = [symptom for symptom in symptoms if symptom not in covered and not _is_crash(symptom)]
+            if covered.isdisjoint(symptoms):
+                new = [symptom for symptom in new if any(_are_related(symptom, own) for own in self._own_symptoms)]
             if new and cover.faults:
-                new = self._needing(cover, run, new)
-            known.update(new)
+                new = self._caused_by_covered_faults(cover, run, new)
+            covered.update(new)
             yield from new
-            runs_left = RUNS_WITHOUT_NEWS if new else runs_left - 1
+            runs_left = RUNS_WITHOUT_NEW_SYMPTOM if new else runs_left - 1
             if not runs_left:
                 return
 
-    def _needing(self, cover: Cover, run: Result, symptoms: list[Symptom]) -> list[Symptom]:
-        """Return those `symptoms` of the run that go with each of the bug's faults, and need no other fault."""
+    def _caused_by_covered_faults(self, cover: Cover, run: Result, symptoms: list[Symptom]) -> list[Symptom]:
+        """Return those `symptoms` of the run that need each of the bug's faults, and no other fault."""
         plan = with_ordinary_faults(run)
-        other_kinds = fault_kinds_in(plan).difference(*cover.faults)
-        alone = self._run(with_only_kinds(plan, cover.kinds)) if other_kinds else run
-        if alone is None or not cover.is_possible_in(alone.plan if other_kinds else plan):
+        has_other_faults = bool(fault_kinds_in(plan) - cover.kinds)
+        # Keep the symptoms that remain without the other faults ...
+        isolated = self._run(with_only_kinds(plan, cover.kinds)) if has_other_faults else run
+        if isolated is None or not cover.is_possible_in(isolated.plan if has_other_faults else plan):
             return []
-        symptoms = [symptom for symptom in symptoms if symptom in symptoms_of(alone.plan, alone.verdict)]
-        for kinds in cover.faults if symptoms else ():
-            rest = self._run(without_kinds(plan, kinds))
-            staying = symptoms_of(rest.plan, rest.verdict) if rest is not None else symptoms
-            symptoms = [symptom for symptom in symptoms if symptom not in staying]
+        symptoms = [symptom for symptom in symptoms if symptom in symptoms_of(isolated.plan, isolated.verdict)]
+        if not symptoms:
+            return []
+        # ... and that disappear without each of the bug's faults.
+        for kinds in cover.faults:
+            control = self._run(without_kinds(plan, kinds))
+            remaining = symptoms_of(control.plan, control.verdict) if control is not None else symptoms
+            symptoms = [symptom for symptom in symptoms if symptom not in remaining]
         return symptoms
 
+    # Running plans
+
     def _first_with_bug(self, plans: Iterable[Plan]) -> Plan | None:
-        runs = filter(None, map(self._run, plans))
-        return next((run.plan for run in runs if self._shows_bug(run)), None)
+        """Run the plans until one shows the bug, and return that one, or None."""
+        return next((run.plan for run in self._run_each(plans) if self._shows_bug(run)), None)
 
     def _shows_bug(self, run: Result) -> bool:
         return not self._own_symptoms.isdisjoint(symptoms_of(run.plan, run.verdict))
 
     def _begin_step(self) -> None:
-        self._steps += 1
-        self._this_step = WorkMeter()
+        self._step += 1
+        self._step_work = WorkMeter()
+
+    def _run_each(self, plans: Iterable[Plan]) -> Iterator[Result]:
+        """Run the plans lazily, and skip those that cannot run."""
+        return filter(None, map(self._run, plans))
 
     def _run(self, plan: Plan) -> Result | None:
-        """Return None if the plan cannot run, or if this step has had its work."""
-        if self._this_step.work_s > STEP_S:
+        """Run a plan.  Return None if it cannot run, or if the current step has reached its limit of work."""
+        if self._step_work.work_s > STEP_WORK_S_MAX:
             return None
-        self._runs += 1
-        self._show_progress((self._steps - 1) / 3, f"step {self._steps} of 3, run {self._runs}")
+        self._run_count += 1
+        self._show_progress((self._step - 1) / 3, f"step {self._step} of 3, run {self._run_count}")
         return run_if_possible(plan, self._where, repeat=False)
 
 
-def _needs_of(plan: Plan) -> list[list[str]]:
-    """Return the kinds that can stand for each fault of the plan.  A loss and a partition make one list."""
+def _fault_needs(plan: Plan) -> list[list[str]]:
+    """Return the plan's faults in the form of `Cover.faults`: for each fault, the kinds that can take its place.
+
+    A list is left out if it includes another one.  So a loss and a partition, which imply each other, make one list.
+    """
     needs: list[list[str]] = []
     for kinds in sorted(map(with_implied, kinds_per_fault(plan)), key=len):
         if not any(set(narrower).issubset(kinds) for narrower in needs):
@@ -203,8 +246,8 @@ def _needs_of(plan: Plan) -> list[list[str]]:
     return needs
 
 
-def _is_akin(symptom: Symptom, other: Symptom) -> bool:
-    """Whether one checker reports both, or both are a lost write, for which each type has its own name."""
+def _are_related(symptom: Symptom, other: Symptom) -> bool:
+    """Return whether one checker reports both symptoms, or both are lost writes."""
     return checker_of(symptom.anomaly) == checker_of(other.anomaly) or {symptom.anomaly, other.anomaly} <= LOST_WRITES
 
 
@@ -212,12 +255,13 @@ def _is_crash(symptom: Symptom) -> bool:
     return symptom.has_line or symptom.anomaly.startswith("crashes/")
 
 
-def _plans_of(campaigns: Iterable[Path], where: RunTarget) -> Iterator[Plan]:
-    """Yield a plan of each campaign that the subject can run, and several if its seeds draw much."""
+def _campaign_plans(campaigns: Iterable[Path], where: RunTarget) -> Iterator[Plan]:
+    """Yield one plan of each campaign that the subject can run, or SEEDS plans if its seeds differ much."""
     for path in campaigns:
         with suppress(BadInput):  # a sweep says what is wrong with this campaign
             campaign = read_campaign(path)
-            for seed in range(SEEDS if campaign.is_swarm or campaign.fit.opening else 1):
+            seeds = SEEDS if campaign.is_swarm or campaign.fit.opening else 1
+            for seed in range(seeds):
                 plan = plan_for(campaign, seed, where, source=path.name)
                 if plan_obstacles(plan, where.backend, where.subject):
                     break
@@ -225,18 +269,27 @@ def _plans_of(campaigns: Iterable[Path], where: RunTarget) -> Iterator[Plan]:
 
 
 def _most_varied_first(plans: list[Plan]) -> Iterator[Plan]:
-    """Yield the first plan, then each time the one whose features have had the fewest runs, or else the shortest."""
-    runs_with = Counter[str]()
-    left = [(plan, _features_of(plan)) for plan in plans]
-    while left:
-        novelty = [sum(1 / (1 + runs_with[feature]) ** 2 for feature in features) for _, features in left]
-        best = max(range(len(left)), key=lambda index: (novelty[index], -len(left[index][0].operations)))
-        plan, features = left.pop(best if runs_with else 0)
-        runs_with.update(features)
+    """Yield the plans in an order that reaches many different anomalies early, because step 3 may end early.
+
+    The first plan stays first.  After it comes always the plan whose features have had the fewest runs.  In a tie, the
+    plan with fewer operations wins.
+    """
+    runs_by_feature = Counter[str]()
+    remaining = [(plan, _features_of(plan)) for plan in plans]
+
+    def priority(index: int) -> tuple[float, int]:
+        plan, features = remaining[index]
+        novelty = sum(1 / (1 + runs_by_feature[feature]) ** 2 for feature in features)
+        return novelty, -len(plan.operations)
+
+    while remaining:
+        index = max(range(len(remaining)), key=priority) if runs_by_feature else 0
+        plan, features = remaining.pop(index)
+        runs_by_feature.update(features)
         yield plan
 
 
 def _features_of(plan: Plan) -> list[str]:
-    """Return what decides which anomalies a run can have: its checkers, its types and the size of its cluster."""
+    """Return what decides which anomalies a run can have: its campaign, checkers, types and cluster size."""
     types = {f"{entry.type} on {plan.cluster.nodes} nodes" for entry in plan.objects}
     return sorted({plan.campaign, *types, *(check.name for check in plan.checks)})

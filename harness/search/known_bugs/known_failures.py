@@ -1,11 +1,16 @@
-"""What a timed sweep and a nightly run do before they try new seeds: they repeat the failures that are known.
+"""The shared state of the first phase of a timed sweep or a nightly run, which replays the known failures.
 
-These are the bugs of the corpus, and the open failures of the store.  A search could otherwise be green only because
-its new seeds have missed a bug that it had found before.  `replay_corpus` and `replay_stored` go through them, and
-this module has what the two share.  `retest` decides for each failure, and the ledger gets the results.
+Without this phase, a search could be green only because its new seeds have missed a bug that was found before.  Known
+failures come from two places:
 
-The time for this must not drop a failure.  So it ends on time only once the search is red.  Otherwise it goes on for up
-to OVERTIME_S, and a failure that still has had no turn makes the search unknown.
+- the *corpus*, where the user keeps bugs as regression tests.  `replay_corpus` replays those.
+- the *store*, where earlier searches have left their failed runs.  `replay_stored` replays those.
+
+The caller makes one `KnownFailures`, and passes it to these two functions in this order.  Each returns its `Findings`
+for the output, and writes its results into the *ledger*, from which the search is judged green or red.
+
+A time limit must not hide a failure.  So the phase ends on time only if the search is red already.  Otherwise it goes
+on for up to OVERTIME_S, and a failure that is still untested then makes the search unknown.
 """
 
 from __future__ import annotations
@@ -42,37 +47,42 @@ from harness.subjects.claims import claims_of
 from harness.subjects.subject import read_subject
 
 OVERTIME_S = 300.0
+"""The extra time for the replays while none of them has failed."""
 PROGRESS_EVERY_S = 10.0
 KNOWN_BUGS, EARLIER_FAILURES = "known bugs", "earlier failures"
+"""The headings in the output for the failures of the corpus, and for those of the store."""
 
 
 @dataclass
 class Findings:
-    """What became of the corpus, or of the store's failures.  `result` is None if none was tried.
-
-    `is_partial` says that some had no turn, or that a pass proves little.
-    """
+    """The summary of the replays of either the corpus or the store."""
 
     name: str
+    """KNOWN_BUGS or EARLIER_FAILURES."""
     result: Conclusion | None = None
+    """The worst result so far, or None if nothing was replayed."""
     lines: list[str] = field(default_factory=list)
     is_partial: bool = False
+    """Whether some failures were not replayed, or have passed in a way that does not prove a fix."""
 
     def add(self, result: Conclusion, *lines: str) -> None:
+        """Add the result of one failure, with any lines for the user."""
         worst_first: list[Conclusion] = ["failed", "unknown", "passed"]
         if self.result is None or worst_first.index(result) < worst_first.index(self.result):
             self.result = result
         self.lines += lines
 
     def terminal_lines(self) -> list[str]:
-        """Return the lines for a terminal."""
+        """Return the lines under their heading.  A single line goes beside it."""
+        if not self.lines:
+            return []
         if len(self.lines) == 1:
             return [f"{self.name}: {self.lines[0]}"]
-        return [f"{self.name}:", *(f"  {line}" for line in self.lines)] if self.lines else []
+        return [f"{self.name}:", *(f"  {line}" for line in self.lines)]
 
 
 class ReturnedBug(NamedTuple):
-    """A bug of the corpus, and the stored `run` that has shown it again."""
+    """A bug of the corpus whose test has failed: its sentence, and the directory and the result of the failed run."""
 
     bug: str
     run: Path
@@ -82,7 +92,7 @@ class ReturnedBug(NamedTuple):
 
 
 class ReproducedFailure(NamedTuple):
-    """A failure of the store that has shown again, as it is stored now."""
+    """A failure of the store that has failed again: how it is stored now, and the result of its replay."""
 
     stored: StoredFailure
     run: SeedResult
@@ -91,39 +101,49 @@ class ReproducedFailure(NamedTuple):
 
 @dataclass
 class KnownFailures:
-    """The known failures of the subject in the file `subject`, which are repeated until the monotonic time `until`.
-
-    `store` gets the runs that fail.  With `only_backend`, the failures of other real backends are left out.
-    """
+    """The settings of the replays of one search, and the results that they have collected."""
 
     project: Project
     subject: Path | None
+    """The subject file, or None for the reference mesh."""
     store: Path
+    """The store that gets the replays that fail."""
     ledger: Ledger
     coverage: Coverage
     until: float
+    """The monotonic time at which the replays should end."""
     only_backend: str | None = None
+    """If set, the failures of any other real backend are skipped.  Simulated failures are always replayed."""
     takes_over: bool = False
-    """Whether a failure that shows again is from now on only one of `store`, as from one nightly run to the next."""
+    """Whether to settle a reproduced failure in its old store, so that only its new run in `store` stays open.
+
+    Nightly runs do so, because each has its own store.
+    """
+
+    # Results for the corpus
     corpus: dict[Path, CorpusEntry] = field(default_factory=dict)
+    """The subject's bugs, by their files."""
     results: dict[Path, Retest] = field(default_factory=dict)
-    """The subject's bugs in the corpus, and the results of those that have had their turn."""
+    """The results of the bugs that have been replayed."""
     returned: list[ReturnedBug] = field(default_factory=list)
+
+    # Results for the store
     reproduced: list[ReproducedFailure] = field(default_factory=list)
+    reproduced_by_corpus: list[StoredFailure] = field(default_factory=list)
+    """The failures that needed no replay, because a bug of the corpus has the same plan, and has failed."""
     not_fixed: set[str] = field(default_factory=set)
-    """The fingerprints of failures that pass now, perhaps only because the simulator was corrected."""
+    """The fingerprints of failures that pass now, but perhaps only because the simulator was corrected since."""
     now_accepted: set[str] = field(default_factory=set)
     """The fingerprints of failures that have turned out to be accepted bugs."""
-    reproduced_by_corpus: list[StoredFailure] = field(default_factory=list)
-    """The failures of the store whose schedule the corpus has, too, and which have shown there."""
     untested: list[StoredFailure] = field(default_factory=list)
+    """The failures that were skipped, or whose replay came to no verdict."""
 
     def __post_init__(self) -> None:
         self.accepted = accepted_bugs(self.project, read_subject(self.subject))
         self.accepted.add_to_ledger(self.ledger)
 
     def store_run(self, run: Result) -> Path:
-        """Store a run, unless an earlier search has stored one with the same trace.  Raises BadInput."""
+        """Store a run, and return its directory.  Reuse an unsettled run with the same trace.  Raises BadInput."""
         plan = run.plan
         if run.trace_hash is not None:
             for earlier in sorted((self.store / safe_name(plan.campaign)).glob(f"*-{plan.seed}")):
@@ -133,12 +153,14 @@ class KnownFailures:
         store_outcome(run, directory)
         return directory.path
 
-    def explain(self, run: Path, where: RunTarget, *names: str) -> None:
+    def add_explanation(self, run: Path, where: RunTarget, *names: str) -> None:
+        """Let the stored `run` explain each of these headings or campaigns, unless it has an explanation already."""
         for name in names:
             if name not in self.ledger.explanations:
                 self.ledger.explanations[name] = stored_lines(run, where)
 
-    def is_left_out(self, name: str, where: RunTarget, findings: Findings) -> bool:
+    def skip_if_unavailable(self, name: str, where: RunTarget, findings: Findings) -> bool:
+        """Return whether the failure `name` needs a backend that this search cannot use, and if so tell `findings`."""
         if not has_virtual_time(where.backend) and self.only_backend not in (None, where.backend):
             findings.lines.append(f"{name} is left out: it needs --backend {where.backend}")
             findings.is_partial = True
@@ -149,19 +171,25 @@ class KnownFailures:
         return False
 
     def has_time(self, findings: Findings) -> bool:
+        """Return whether another replay may begin."""
         is_red = findings.result == "failed" or bool(self.returned)
-        return time.monotonic() < self.until + (0 if is_red else OVERTIME_S)
+        deadline = self.until if is_red else self.until + OVERTIME_S
+        return time.monotonic() < deadline
 
-    def close(self, findings: Findings, late: list[str], *, advice: str) -> None:
-        if late:
-            findings.add("unknown", f"left out for lack of time: {', '.join(dict.fromkeys(late))}; {advice}")
+    def finish(self, findings: Findings, out_of_time: list[str], *, advice: str) -> None:
+        """Write the findings into the ledger.  `out_of_time` names what was not replayed; `advice` says what to do."""
+        if out_of_time:
+            findings.add("unknown", f"left out for lack of time: {', '.join(dict.fromkeys(out_of_time))}; {advice}")
             findings.is_partial = True
         if findings.result is not None:
             self.ledger.checks.append(Check(findings.name, findings.result, "; ".join(findings.lines)))
 
 
-def note_as_smallest(run: Path, bug: CorpusEntry, *, is_finished: bool) -> None:
-    """Make a stored run of the bug's smallest schedule its own smallest schedule, so that nothing shrinks it again."""
+def mark_as_smallest(run: Path, bug: CorpusEntry, *, is_finished: bool) -> None:
+    """Give a stored replay of a shrunk plan the files of a shrunk run, so that the search does not shrink it again.
+
+    `is_finished` says whether the original shrink had finished.
+    """
     if (run / SMALLEST).exists():
         return
     with suppress(OSError):  # the run then counts as one that is not shrunk
@@ -173,15 +201,20 @@ def note_as_smallest(run: Path, bug: CorpusEntry, *, is_finished: bool) -> None:
 
 
 def has_own_steps(result: Retest) -> bool:
+    """Return whether the deciding run of a retest has the steps of the failure's plan, and not of the unshrunk one."""
     return result.nearby is None or result.nearby.has_same_steps
 
 
-def with_broken_claims(outcome: Result, where: RunTarget, directory: Path | None, *, is_smallest: bool) -> SeedResult:
-    run = seed_result(outcome, str(directory) if directory else None, [])
-    if is_smallest:  # it lacks the checker that counts the effects of faults
-        run = replace(run, kinds=run.kinds_planned)
+def seed_result_with_claims(run: Result, where: RunTarget, directory: Path | None, *, is_smallest: bool) -> SeedResult:
+    """Return a failed replay as a `SeedResult` for the ledger, with the subject's claims (promises) that it breaks.
+
+    `directory` is where the run is stored, and `is_smallest` says that its plan is a shrunk one.
+    """
+    result = seed_result(run, str(directory) if directory else None, [])
+    if is_smallest:  # a shrunk plan lacks the checker that says which faults took effect, so count all of them
+        result = replace(result, kinds=result.kinds_planned)
     claims = claims_of(where.subject)
-    broken = broken_claims(claims, outcome, facts_of_run(outcome, run.kinds))
-    if is_smallest and has_virtual_time(where.backend):  # the bug needs each of these faults
-        broken += claims_about_faults(claims, facts_of_plan(outcome.plan, simulated=True))
-    return replace(run, claims_broken=list(dict.fromkeys(broken)), claim_anomalies=anomalies_by_claim(claims, outcome))
+    broken = broken_claims(claims, run, facts_of_run(run, result.kinds))
+    if is_smallest and has_virtual_time(where.backend):  # the bug needs each of the plan's faults
+        broken += claims_about_faults(claims, facts_of_plan(run.plan, simulated=True))
+    return replace(result, claims_broken=list(dict.fromkeys(broken)), claim_anomalies=anomalies_by_claim(claims, run))

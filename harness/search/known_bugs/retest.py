@@ -1,12 +1,15 @@
-"""Whether a known failure is still there.  pytest, `replay`, the timed sweep and the nightly run all ask here.
+"""Tests whether a known failure is still there.  pytest, `knhk replay`, timed sweeps and nightly runs all ask here.
 
-The failure's own schedule runs first.  If it passes, two doubts are left:
+The failure comes as a `CorpusEntry`, and its own plan runs first.  If that run no longer shows the failure in the
+simulator, two doubts are left:
 
-- A repaired subject often leaves its checker nothing to judge: the only write of the schedule is no longer
-  acknowledged.  A subject that does nothing looks the same.  So it must also pass a short control run without faults.
-- If the trace is not that of the failed run, the pass may be only a matter of timing.  So `nearby` schedules run.
+- A fixed subject often leaves the checker nothing to judge, for example because the plan's only write is no longer
+  acknowledged.  A subject that does nothing at all looks the same.  So the subject must also pass a *control run*: a
+  short plan without faults, which writes and reads each object.
+- If the trace hash differs from that of the failed run, the pass may be only a matter of timing.  So the subject must
+  also pass the *nearby schedules*: the same steps with other times, seeds and nodes (see `nearby`).
 
-A run on real nodes does not repeat exactly, and has no trace.  Its plan runs several times instead.
+A run on real nodes cannot be replayed exactly, and has no trace hash.  There, the plan runs several times instead.
 """
 
 from __future__ import annotations
@@ -32,33 +35,47 @@ from harness.plan.workloads import BY_TYPE, WORKLOADS
 from harness.run.execution import Result, execute, meets
 from harness.run.target import with_changed_subject
 from harness.search.known_bugs.corpus_entry import CorpusEntry, unexpected_anomalies
-from harness.search.known_bugs.nearby import Nearby, Tries, nearby_schedules
+from harness.search.known_bugs.nearby import NearbySchedule, TryLimits, nearby_schedules
 from harness.shrink.target import checker_of
 from harness.support.errors import BadInput
 from harness.support.named import is_reference
 from harness.support.progress import progress
 
 CONTROL_NS = 2 * SECOND
+"""The length of a control run's load."""
 CONTROL_STEPS_MAX = 20
+"""The maximum number of operations per object that a control run copies from the failure's plan."""
 
 State = Literal["shows", "gone", "fails otherwise", "unknown", "cannot run"]
+"""The result of a retest.
+
+    shows            A run has reproduced the failure.
+    gone             No run has reproduced it, and enough runs have passed.
+    fails otherwise  A run has another anomaly, which is not accepted.  That may hide the known failure.
+    unknown          The runs came to no verdict.
+    cannot run       The plan does not suit the subject or the backend any more.
+"""
 IsAccepted = Callable[[Result], bool]
-"""Whether a failed run shows only bugs that the team has accepted."""
+"""Returns whether a failed run shows only bugs that the team has accepted."""
 
 
 class Retest(NamedTuple):
-    """`run` has decided, unless the failure is gone.  `nearby` is its schedule, if that is not the failure's own."""
+    """The result of the test of one known failure."""
 
     state: State
     run: Result | None = None
-    nearby: Nearby | None = None
+    """The run that has decided the state, if a single run has."""
+    nearby: NearbySchedule | None = None
+    """The schedule of `run`, if that is a nearby schedule."""
     tried: int = 0
+    """The number of nearby schedules that were tried."""
     judged: int = 0
-    """The nearby schedules that ran, and those of them that had a verdict."""
+    """The number of those that came to a verdict."""
     obstacles: tuple[str, ...] = ()
+    """The reasons for the state "cannot run"."""
 
     def describe_nearby(self) -> str:
-        """Say what the nearby schedules have shown.  Return "" if none has run."""
+        """Return a sentence about what the nearby schedules have shown, or "" if none was tried."""
         if self.nearby is not None:
             return f"its own schedule passes now, but it fails with {self.nearby.change}"
         if not self.tried:
@@ -71,27 +88,42 @@ class Retest(NamedTuple):
         return f"its trace has changed, so {tried} were tried: all passed"
 
 
-def nothing_is_accepted(_run: Result) -> bool:
+def _accept_nothing(_run: Result) -> bool:
     return False
 
 
-def retest(
-    bug: CorpusEntry, where: RunTarget, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1
-) -> Retest:
-    """Run the schedule of a known failure, and what else it takes to say that it is gone.  Raises BadInput.
+def retest(bug: CorpusEntry, where: RunTarget, is_accepted: IsAccepted = _accept_nothing, *, among: int = 1) -> Retest:
+    """Run the plan of a known failure, and whatever further runs it takes to call it gone.  Raises BadInput.
 
-    It is one `among` so many failures that the command tests, which share a limit of nearby schedules.
+    `among` is the number of failures that the command tests, which share a limit of nearby schedules.
     """
     plan, _ = with_changed_subject(bug.plan, where)
     obstacles = stored_plan_obstacles(plan, where)
-    if not obstacles and len(plan.checks) == 1:  # a shrunk plan has one checker, and needs each of its faults
+    is_shrunk = len(plan.checks) == 1  # shrinking leaves one checker
+    if not obstacles and is_shrunk:  # such a plan needs each of its faults, so none may be skipped
         obstacles = [reason for _, reason in skipped_faults(plan, where.backend, where.subject)]
     if obstacles:
         return Retest("cannot run", obstacles=tuple(obstacles))
-    if all(check.name != "crashes" for check in plan.checks):
+    if all(check.name != "crashes" for check in plan.checks):  # a subject that crashes instead is not fixed
         plan = replace(plan, checks=(*plan.checks, CheckEntry("crashes")))
     if has_virtual_time(where.backend):
-        return _in_simulator(bug, plan, where, is_accepted, among)
+        return _retest_in_simulator(bug, plan, where, is_accepted, among)
+    return _retest_on_real_nodes(bug, plan, where, is_accepted)
+
+
+def stored_plan_obstacles(plan: Plan, where: RunTarget) -> list[str]:
+    """Return the reasons why a stored plan cannot run today.
+
+    The plan of a bundled campaign may also test a promise that the subject file no longer makes.
+    """
+    obstacles = plan_obstacles(plan, where.backend, where.subject)
+    if plan.campaign in bundled() | large():
+        obstacles += unclaimed_obstacles(plan, where.subject)
+    return obstacles
+
+
+def _retest_on_real_nodes(bug: CorpusEntry, plan: Plan, where: RunTarget, is_accepted: IsAccepted) -> Retest:
+    """Run the plan until a run reproduces the bug, at most `runs_per_test` times.  Return the worst result."""
     result = Retest("gone")
     for _ in range(bug.runs_per_test):
         run = execute(plan, backend=where.backend, subject=where.subject)
@@ -102,32 +134,25 @@ def retest(
     return result
 
 
-def stored_plan_obstacles(plan: Plan, where: RunTarget) -> list[str]:
-    """Return why a stored plan cannot run.  A bundled campaign may need a claim that the subject has given up."""
-    obstacles = plan_obstacles(plan, where.backend, where.subject)
-    if plan.campaign in bundled() | large():
-        obstacles += unclaimed_obstacles(plan, where.subject)
-    return obstacles
-
-
-def _in_simulator(bug: CorpusEntry, plan: Plan, where: RunTarget, is_accepted: IsAccepted, among: int) -> Retest:
-    own = execute(plan, backend=where.backend, subject=where.subject)
-    if bug.is_reproduced_by(own.verdict):
-        return Retest("shows", own)
-    must_pass = own
-    if not unexpected_anomalies(plan, own.verdict) and came_to_its_end(own):
-        must_pass = execute(_control(plan), backend=where.backend, subject=where.subject)
+def _retest_in_simulator(bug: CorpusEntry, plan: Plan, where: RunTarget, is_accepted: IsAccepted, among: int) -> Retest:
+    own_run = execute(plan, backend=where.backend, subject=where.subject)
+    if bug.is_reproduced_by(own_run.verdict):
+        return Retest("shows", own_run)
+    # A run that ended cleanly may be unknown only because it has nothing to judge, so the control run decides for it.
+    must_pass = own_run
+    if not unexpected_anomalies(plan, own_run.verdict) and ran_to_completion(own_run):
+        must_pass = execute(_control_plan(plan), backend=where.backend, subject=where.subject)
     problem = _other_problem(must_pass, is_accepted)
     if problem is not None and problem.state == "fails otherwise":
         return problem
-    near = try_nearby(bug, own, where, is_accepted, among=among)
-    if problem is not None and near.state == "gone":
+    nearby_result = try_nearby(bug, own_run, where, is_accepted, among=among)
+    if problem is not None and nearby_result.state == "gone":
         return problem
-    return near
+    return nearby_result
 
 
 def _other_problem(run: Result, is_accepted: IsAccepted) -> Retest | None:
-    """Return None if a run without the known failure's anomalies has passed."""
+    """Judge a run that does not show the known failure.  Return None if it has passed, or shows only accepted bugs."""
     if meets(run.plan.expect, run.verdict):
         return None
     if not unexpected_anomalies(run.plan, run.verdict):
@@ -136,39 +161,46 @@ def _other_problem(run: Result, is_accepted: IsAccepted) -> Retest | None:
 
 
 def try_nearby(
-    bug: CorpusEntry, own: Result, where: RunTarget, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1
+    bug: CorpusEntry, own_run: Result, where: RunTarget, is_accepted: IsAccepted = _accept_nothing, *, among: int = 1
 ) -> Retest:
-    """Go on after `own`, a simulated run of the bug's schedule, has not shown it.  The first failed try ends this."""
-    if bug.trace_hash is not None and own.trace_hash == bug.trace_hash:
+    """Run the bug's nearby schedules until one fails.  `own_run` is a simulated run of its plan that did not show it.
+
+    No schedule runs if the trace is unchanged, because the timing then cannot be the reason for the pass.
+    """
+    if bug.trace_hash is not None and own_run.trace_hash == bug.trace_hash:
         return Retest("gone")
-    whole = bug.before_shrinking
-    if whole is not None:
-        whole, _ = with_changed_subject(whole, where)
-    schedules = nearby_schedules(own, whole, Tries.for_one_of(among))
+    before_shrinking = bug.before_shrinking
+    if before_shrinking is not None:
+        before_shrinking, _ = with_changed_subject(before_shrinking, where)
+    schedules = nearby_schedules(own_run, before_shrinking, TryLimits.for_one_of(among))
     tried = judged = 0
-    for nearby in progress(schedules, total=len(schedules), what=f"{own.plan.campaign}: nearby schedules"):
+    for nearby in progress(schedules, total=len(schedules), what=f"{own_run.plan.campaign}: nearby schedules"):
         tried += 1
         run = run_if_possible(nearby.plan, where)
         if run is None:
             continue
         if not unexpected_anomalies(run.plan, run.verdict):
-            judged += run.verdict.validity != "unknown"
+            if run.verdict.validity != "unknown":
+                judged += 1
         elif not is_accepted(run):
             state: State = "shows" if bug.is_reproduced_by(run.verdict) else "fails otherwise"
             return Retest(state, run, nearby, tried, judged + 1)
-        else:  # an accepted bug has struck, which the checker of this bug may not mind
-            judged += _has_passed_its_checkers(bug, run)
+        elif _has_passed_its_checkers(bug, run):  # the run shows an accepted bug, but is still evidence about this one
+            judged += 1
     return Retest("gone" if judged else "unknown", tried=tried, judged=judged)
 
 
 def _has_passed_its_checkers(bug: CorpusEntry, run: Result) -> bool:
-    """Whether the checkers that once found the bug have judged this run, and have not found the bug."""
+    """Return whether the checkers that once found the bug came to a verdict on this run, and did not find the bug."""
     decided = {result.checker for result in run.verdict.results if result.validity != "unknown"}
     return not bug.is_reproduced_by(run.verdict) and decided.issuperset(map(checker_of, bug.anomalies))
 
 
 def run_if_possible(plan: Plan, where: RunTarget, *, repeat: bool = True) -> Result | None:
-    """Run a plan that the harness has derived from another one.  Return None if it cannot run."""
+    """Run a plan that the harness has derived from another one.  Return None if it cannot run.
+
+    With `repeat`, a simulated program that fails runs a second time, to check that it is deterministic.
+    """
     try:
         check_plan(plan, "")
         if plan_obstacles(plan, where.backend, where.subject):
@@ -178,16 +210,18 @@ def run_if_possible(plan: Plan, where: RunTarget, *, repeat: bool = True) -> Res
         return None
 
 
-def came_to_its_end(outcome: Result) -> bool:
-    """Whether the nodes answered all final reads, and each checker of a user has decided."""
-    if any(is_reference(found.checker) and found.validity == "unknown" for found in outcome.verdict.results):
+def ran_to_completion(run: Result) -> bool:
+    """Return whether the nodes answered all final reads, and each of the user's own checkers came to a verdict."""
+    user_results = [result for result in run.verdict.results if is_reference(result.checker)]  # named "module:name"
+    if any(result.validity == "unknown" for result in user_results):
         return False
-    events = outcome.history.events
-    final = {event.op for event in events if isinstance(event, Invoke) and event.final and event.object}
-    return final <= {event.op for event in events if isinstance(event, Complete) and event.outcome == "ok"}
+    events = run.history.events
+    final_reads = {event.op for event in events if isinstance(event, Invoke) and event.final and event.object}
+    succeeded = {event.op for event in events if isinstance(event, Complete) and event.outcome == "ok"}
+    return final_reads <= succeeded
 
 
-def _control(plan: Plan) -> Plan:
+def _control_plan(plan: Plan) -> Plan:
     """Return a plan without faults for the same cluster, in which one node writes and reads each object."""
     steps = [step for entry in plan.objects for step in _control_steps(entry, plan)]
     operations = [replace(step, id=number) for number, step in enumerate(steps)]
@@ -195,14 +229,18 @@ def _control(plan: Plan) -> Plan:
     if any(entry.compared for entry in plan.objects):
         checks.append(CheckEntry("convergence"))
     if operations:
-        checks.append(CheckEntry("exposure"))
+        checks.append(CheckEntry("exposure"))  # it makes the run unknown if the operations do not succeed
     return replace(
         plan, operations=tuple(operations), faults=(), load_ns=CONTROL_NS, checks=tuple(checks), expect=Expect()
     )
 
 
 def _control_steps(entry: ObjectEntry, plan: Plan) -> list[PlannedOperation]:
-    """One client sends these operations, one after the other."""
+    """Return the control run's operations on one object.  One client sends them, one after the other.
+
+    A type in WORKLOADS gets a standard write and a read.  Any other type gets the first operations of `plan`, after
+    a standard write if it has one.
+    """
     read = PlannedOperation(0, CONTROL_NS // 2, entry.name, plan.core[0], entry.name, entry.type, "read")
     steps = []
     if entry.type in WORKLOADS or (entry.type in BY_TYPE and entry.workload == entry.type):
@@ -210,5 +248,5 @@ def _control_steps(entry: ObjectEntry, plan: Plan) -> list[PlannedOperation]:
         steps.append(replace(read, action=action, value=value))
     if entry.type in WORKLOADS:
         return [*steps, read]
-    own = [op for op in plan.operations if op.object == entry.name][:CONTROL_STEPS_MAX]
-    return [*steps, *(replace(read, action=op.action, value=op.value, seen=op.seen) for op in own)]
+    planned = [op for op in plan.operations if op.object == entry.name][:CONTROL_STEPS_MAX]
+    return [*steps, *(replace(read, action=op.action, value=op.value, seen=op.seen) for op in planned)]

@@ -1,12 +1,17 @@
-"""Puts another kind of fault in the place of one that a smallest schedule has, at its times and on its nodes.
+"""Builds plans in which one kind of fault is replaced by another, at the same times and on the same nodes.
 
-The substitutes come from the subject's own plans.  So they are faults that the subject must tolerate.
+`find_cover` runs these plans when a bug is accepted, to learn which other faults show the same bug.  For example, if
+the bug's plan partitions node 2 from the others, a *substitute* pauses node 2 at that time.
+
+A substitute copies its settings from a *sample*: a fault that occurs in a plan of one of the subject's own campaigns.
+So each substitute is a fault that the subject must tolerate.
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -23,86 +28,105 @@ from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import Plan
 from harness.search.known_bugs.cover import without_kinds
 
-SAMPLES = 2
-"""Of each kind, such as a short latency and a long one."""
-TIMINGS = ((0, 0), (0, 3 * SECOND), (200 * MILLISECOND, 3 * SECOND))
-"""How much sooner a substitute begins, and how much longer it lasts.  A kill acts at once, but a pause needs time."""
+SAMPLES_PER_KIND = 2
+"""The maximum number of samples of one kind of fault, such as a short latency and a long one."""
+
+
+class _Timing(NamedTuple):
+    """How much sooner a substitute begins than the fault that it replaces, and how much longer it lasts."""
+
+    sooner_ns: int
+    longer_ns: int
+
+
+TIMINGS = (_Timing(0, 0), _Timing(0, 3 * SECOND), _Timing(200 * MILLISECOND, 3 * SECOND))
+"""Each sample is tried with each of these, because a kill acts at once, while a pause needs time to have an effect."""
 
 
 def samples_by_kind(plans: Iterable[Plan]) -> dict[str, list[Fault]]:
-    """Return a few different faults of each kind that these plans have on nodes or links."""
+    """Return a few faults with different settings for each kind of node fault or link fault in these plans."""
     samples: dict[str, list[Fault]] = {}
     for plan in plans:
-        kinds_of = fault_kinds(plan)
+        kinds_by_id = fault_kinds(plan)
         for planned in plan.faults:
-            kinds, fault = kinds_of[planned.id], planned.fault
+            kinds, fault = kinds_by_id[planned.id], planned.fault
             if len(kinds) != 1 or not isinstance(fault, NodesFault | LinksFault):
                 continue
-            known = samples.setdefault(kinds[0], [])
-            if len(known) < SAMPLES and not any(_differ_only_in_targets(fault, other) for other in known):
-                known.append(fault)
+            of_kind = samples.setdefault(kinds[0], [])
+            if len(of_kind) < SAMPLES_PER_KIND and not any(_have_same_settings(fault, other) for other in of_kind):
+                of_kind.append(fault)
     return samples
 
 
-def _differ_only_in_targets(fault: Fault, other: Fault) -> bool:
+def _have_same_settings(fault: Fault, other: Fault) -> bool:
+    """Return whether two faults differ at most in their nodes or links."""
     settings = [name for name in fault.__struct_fields__ if name not in ("nodes", "links")]
     return type(fault) is type(other) and all(getattr(fault, name) == getattr(other, name) for name in settings)
 
 
-def with_substitute(plan: Plan, kinds: Collection[str], samples: Sequence[Fault]) -> Iterator[Plan]:
-    """Yield plans in which a fault like one of the `samples` stands for each fault of the `kinds`."""
-    kinds_of = fault_kinds(plan)
-    replaced = [planned for planned in plan.faults if set(kinds_of[planned.id]).intersection(kinds)]
-    others = [planned for planned in plan.faults if planned not in replaced]
-    # Shrinking has found that a plain kill is not enough.  So a failure under any other fault is another bug.
-    needs_disk = any(isinstance(planned.fault, Kill) and _harms_disk(planned.fault) for planned in replaced)
+def substituted_plans(plan: Plan, kinds: Collection[str], samples: Sequence[Fault]) -> Iterator[Plan]:
+    """Yield a plan for each sample and timing, in which the sample replaces all faults of the `kinds`."""
+    kinds_by_id = fault_kinds(plan)
+    replaced = [planned for planned in plan.faults if set(kinds_by_id[planned.id]).intersection(kinds)]
+    unchanged = [planned for planned in plan.faults if planned not in replaced]
+    # If a shrunk plan has a kill that damages the disk, a plain kill was not enough to show the bug.  A failure under a
+    # fault that spares the disk would then be another bug.
+    needs_disk_damage = any(isinstance(planned.fault, Kill) and _damages_disk(planned.fault) for planned in replaced)
     for sample in samples:
-        if needs_disk and not _harms_disk(sample):
+        if needs_disk_damage and not _damages_disk(sample):
             continue
-        for sooner_ns, longer_ns in TIMINGS:
+        for timing in TIMINGS:
             try:
-                substitutes = [_substitute(planned, sample, plan, sooner_ns, longer_ns) for planned in replaced]
+                substitutes = [_substitute(planned, sample, plan, timing) for planned in replaced]
             except ValueError:  # the sample cannot have these nodes or links
                 break
-            yield replace(plan, faults=(*others, *substitutes), load_ns=plan.load_ns + longer_ns)
-        if needs_disk and isinstance(sample, Disk):  # it harms the writes before the kill, which stays
-            early = [_from_the_start(planned, sample, plan) for planned in replaced]
+            yield replace(plan, faults=(*unchanged, *substitutes), load_ns=plan.load_ns + timing.longer_ns)
+        if needs_disk_damage and isinstance(sample, Disk):
+            # Also try the disk fault on all writes before the kill, and keep the kill in a milder form.
+            disk_faults = [_disk_fault_before(planned, sample, plan) for planned in replaced]
             milder = without_kinds(plan, kinds)
-            yield replace(milder, faults=(*early, *milder.faults))
+            yield replace(milder, faults=(*disk_faults, *milder.faults))
 
 
-def _from_the_start(planned: PlannedFault, sample: Disk, plan: Plan) -> PlannedFault:
+def _disk_fault_before(planned: PlannedFault, sample: Disk, plan: Plan) -> PlannedFault:
+    """Return a disk fault on the nodes of `planned`, from the start of the run until `planned` begins."""
     until_ns = planned.start.at_ns if isinstance(planned.start, At) else plan.load_ns
     fault = replace(sample, nodes=_nodes_hit(planned))
     early = PlannedFault(id=f"before-{planned.id}", fault=fault, start=At(0), duration_ns=until_ns + 1, required=False)
     return redescribed(early, plan.roles)
 
 
-def _harms_disk(fault: Fault) -> bool:
+def _damages_disk(fault: Fault) -> bool:
     return isinstance(fault, Disk | Restore) or (isinstance(fault, Kill) and fault.disk != "keep")
 
 
-def _substitute(planned: PlannedFault, sample: Fault, plan: Plan, sooner_ns: int, longer_ns: int) -> PlannedFault:
-    """Raises ValueError."""
+def _substitute(planned: PlannedFault, sample: Fault, plan: Plan, timing: _Timing) -> PlannedFault:
+    """Return a fault with the settings of `sample` in the place of `planned`.  Raises ValueError if impossible."""
     hit = _nodes_hit(planned)
     if isinstance(sample, NodesFault):
         fault: Fault = replace(sample, nodes=hit)
     elif isinstance(planned.fault, LinksFault):
         fault = replace(sample, links=planned.fault.links)
-    else:
+    else:  # a link fault replaces a node fault, so it gets all links of those nodes
         spared = [node for node in range(plan.cluster.nodes) if node not in hit]
         fault = replace(sample, links=groups([*([node] for node in hit), spared]))
-    start = At(max(0, planned.start.at_ns - sooner_ns)) if isinstance(planned.start, At) else planned.start
-    duration_ns = None if planned.duration_ns is None else planned.duration_ns + longer_ns
+    start = planned.start
+    if isinstance(start, At):
+        start = At(max(0, start.at_ns - timing.sooner_ns))
+    duration_ns = None if planned.duration_ns is None else planned.duration_ns + timing.longer_ns
     substitute = replace(planned, fault=fault, start=start, duration_ns=duration_ns, required=False)
     return redescribed(substitute, plan.roles)
 
 
 def _nodes_hit(planned: PlannedFault) -> tuple[int, ...]:
-    """Return the nodes of a fault.  Those of a fault on links are the ones that have the most of these links."""
+    """Return the nodes that a fault hits.
+
+    For a link fault, those are the nodes with the most faulty links, such as the minority of a partition.  If all its
+    nodes have equally many, only the last one counts.
+    """
     if not isinstance(planned.fault, LinksFault):
         return tuple(planned.fault.touches())
-    links_of = Counter(node for link in planned.fault.links for node in link)
-    most = max(links_of.values())
-    nodes = sorted(node for node, links in links_of.items() if links == most)
-    return tuple(nodes if len(nodes) < len(links_of) else nodes[-1:])
+    links_per_node = Counter(node for link in planned.fault.links for node in link)
+    most_links = max(links_per_node.values())
+    nodes = sorted(node for node, links in links_per_node.items() if links == most_links)
+    return tuple(nodes if len(nodes) < len(links_per_node) else nodes[-1:])

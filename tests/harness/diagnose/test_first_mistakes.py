@@ -210,7 +210,7 @@ def test_shrink_takes_the_failure_that_show_explains(project, knhk):
 def test_keep_says_when_the_sweep_has_printed_another_failure(project, knhk, monkeypatch):
     project(jobs(after_submit="self.done[key].append(job)"), "job-queue")
     printed, _newest = stored_run(seed=1).resolve(), stored_run(seed=2)
-    monkeypatch.setattr(corpus, "_smallest", lambda run, must_finish: run)  # shrinking is not the point here
+    monkeypatch.setattr(corpus, "_shrunk_run", lambda run, must_finish: run)  # shrinking is not the point here
     note_presented(Path("store").resolve(), printed)
     assert f"keep store/short/{printed.name}" in knhk("keep", code=0)
     assert "last sweep" not in knhk("keep", str(printed), code=0)

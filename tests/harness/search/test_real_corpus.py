@@ -1,4 +1,4 @@
-"""A known bug on real nodes may not repeat.  A list of verdicts stands in for the nodes."""
+"""A known bug on real nodes may not reproduce.  A list of verdicts stands in for the nodes."""
 
 from types import SimpleNamespace
 
@@ -46,7 +46,7 @@ def test_replays_are_counted_and_decide_the_number_of_runs(runs, tmp_path):
     path.write_bytes(msgspec.json.encode(REAL))
     runs += "x..?x"
     first, *_, last = corpus.measure(path)
-    assert "may not repeat" in first and "2 of 5 replays" in last
+    assert "may not reproduce" in first and "2 of 5 replays" in last
     entry = corpus.read_entry(path)
     assert (entry.shown, entry.replays, entry.runs_per_test) == (2, 5, 9)
     assert "does not prove a fix" in corpus.caveat(entry) and "about 4%" in corpus.caveat(entry)
