@@ -90,7 +90,7 @@ def _real_result() -> SeedResult:
 
 
 def imitate(_search: str, action: str, request: bytes) -> bytes | None:
-    """Stands for `remote_task.serve`."""
+    """Stands for `dask_task.serve`."""
     if action == "leave":
         return None
     if action == "join":

@@ -1,8 +1,11 @@
-"""The tasks that run in a Dask worker's own process.  They only pass requests on to a process of `remote_worker`.
+"""The Dask task that receives each request of a search on a worker, and passes it on to a child process.
 
-A worker outlives many searches, and would keep the subject that it first imported.  So each search gets new processes,
-one for each thread that works for it.  They stay warm between its batches.  A process stops its nodes and removes its
-files if the worker dies, if the search no longer wants its result, or if no request has come for IDLE_S.
+`dask_client` calls `serve` in a thread of Dask's worker process.  The job cannot run in that process: a worker outlives
+many searches, and Python would keep the version of the subject that it first imported.  So each search gets new child
+processes, which run `dask_worker`: one for each thread that works for the search.  They stay alive between its jobs.
+
+A child process stops its nodes and removes its files if the worker dies, if the search cancels its job, or if no
+request has come for IDLE_TIMEOUT_S.
 """
 
 from __future__ import annotations
@@ -19,45 +22,53 @@ from multiprocessing import Pipe
 
 from harness.support.ending import ENDING_S, LOOK_EVERY_S
 
-START = "from harness.search.distributed.dask_worker import main; main()"
-"""With `-m`, pickle would send that module's classes as those of `__main__`."""
-IDLE_S = 120.0
-FORGOTTEN_S = 3600.0
-"""The project of a client that was killed stays so long in the worker's memory."""
+CHILD_PROGRAM = "from harness.search.distributed.dask_worker import main; main()"
+"""The code for `python -c`.  With `python -m`, pickle would send that module's classes as those of `__main__`."""
+IDLE_TIMEOUT_S = 120.0
+"""A child process ends itself after this long without a request."""
+FORGET_AFTER_S = 3600.0
+"""A search without a job for this long is forgotten when another one joins.  Its client has probably been killed."""
 
 
-class _Process:
+class _ChildProcess:
+    """A process that runs `dask_worker.main`, and the pipe to it."""
+
     def __init__(self) -> None:
-        self._connection, theirs = Pipe()
-        command = [sys.executable, "-P", "-c", START, str(os.getpid()), str(theirs.fileno())]
-        # In its own session, the process outlives a signal to the worker's process group, and can clean up.
-        with theirs:
+        self._connection, child_end = Pipe()
+        command = [sys.executable, "-P", "-c", CHILD_PROGRAM, str(os.getpid()), str(child_end.fileno())]
+        # In its own session, the process survives a signal to the worker's process group, and can clean up.
+        with child_end:
             self._process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, pass_fds=[theirs.fileno()], start_new_session=True
+                command, stdin=subprocess.DEVNULL, pass_fds=[child_end.fileno()], start_new_session=True
             )
         self._used_at = time.monotonic()
 
     @property
-    def is_warm(self) -> bool:
-        """It must not end for its idleness just when a request comes."""
-        return self._process.poll() is None and time.monotonic() - self._used_at < IDLE_S / 2
+    def is_reusable(self) -> bool:
+        """Whether it is alive, and so far from its idle timeout that it cannot end just as a request arrives."""
+        return self._process.poll() is None and time.monotonic() - self._used_at < IDLE_TIMEOUT_S / 2
 
-    def ask(self, request: bytes) -> bytes:
-        """Return the answer.  Raises BrokenExecutor if the process ends, or if the present task is cancelled."""
+    def request(self, payload: bytes) -> bytes:
+        """Send a request, and return the answer.
+
+        If the process dies, the current Dask task is cancelled, or the worker closes, stop the process and raise
+        BrokenExecutor.
+        """
         from distributed import get_worker
 
         worker = get_worker()
         task = worker.state.tasks[worker.get_current_task()]
         with suppress(OSError, EOFError):
-            self._connection.send_bytes(request)
+            self._connection.send_bytes(payload)
             while task.state != "cancelled" and worker.status.name not in ("closing", "closed"):
                 if self._connection.poll(LOOK_EVERY_S):
                     self._used_at = time.monotonic()
                     return self._connection.recv_bytes()
-        self.end()
+        self.stop()
         raise BrokenExecutor(f"its process ended with code {self._process.returncode}")
 
-    def end(self) -> None:
+    def stop(self) -> None:
+        """Terminate the process, and kill it if it does not finish cleaning up in time."""
         self._process.terminate()
         self._connection.close()
         with suppress(subprocess.TimeoutExpired):
@@ -68,8 +79,11 @@ class _Process:
 
 @dataclass
 class _Search:
+    """What this worker keeps for one search."""
+
     setup: bytes
-    idle: list[_Process] = field(default_factory=list)
+    """The payload of its "join" request, which has the project.  Each new child process gets it first."""
+    idle_processes: list[_ChildProcess] = field(default_factory=list)
     used_at: float = field(default_factory=time.monotonic)
 
 
@@ -77,49 +91,60 @@ _searches: dict[str, _Search] = {}
 _lock = threading.Lock()
 
 
-def serve(search: str, action: str, request: bytes) -> bytes | None:
-    """The only task.  `search` is the id of a search, and the `action` is one of these:
+def serve(search_id: str, action: str, payload: bytes) -> bytes | None:
+    """Handle one request of a search.  The `action` is one of these:
 
-    join    keep the set-up in `request`, and return what a new process answers to it
-    work    return the answer to `request`, or None if this worker has forgotten the search
-    leave   end the search's processes
+    join    Keep the setup in `payload`, send it to a new child process, and return the answer.
+    work    Run the job in `payload`, and return the answer.  Return None if this worker has forgotten the search.
+    leave   Stop the search's idle processes, and forget it.
     """
     if action == "leave":
-        _forget(search)
+        _forget(search_id)
         return None
     if action == "join":
-        for other in [name for name, state in _searches.items() if time.monotonic() - state.used_at > FORGOTTEN_S]:
-            _forget(other)
-        process = _Process()
-        answer = process.ask(request)
-        _searches[search] = _Search(request, [process])
-        return answer
-    state = _searches.get(search)
-    if state is None:
-        return None
-    process = _warm_process(state)
-    answer = process.ask(request)
-    with _lock:
-        state.used_at = time.monotonic()
-        state.idle.append(process)
+        return _join(search_id, payload)
+    return _run_job(search_id, payload)
+
+
+def _join(search_id: str, setup: bytes) -> bytes:
+    stale = [other for other, search in _searches.items() if time.monotonic() - search.used_at > FORGET_AFTER_S]
+    for other in stale:
+        _forget(other)
+    process = _ChildProcess()
+    answer = process.request(setup)
+    _searches[search_id] = _Search(setup, [process])
     return answer
 
 
-def _warm_process(state: _Search) -> _Process:
+def _run_job(search_id: str, job: bytes) -> bytes | None:
+    search = _searches.get(search_id)
+    if search is None:
+        return None
+    process = _acquire_process(search)
+    answer = process.request(job)
+    with _lock:
+        search.used_at = time.monotonic()
+        search.idle_processes.append(process)
+    return answer
+
+
+def _acquire_process(search: _Search) -> _ChildProcess:
+    """Take an idle process of the search, or else start a new one and send it the setup."""
     while True:
         with _lock:
-            process = state.idle.pop() if state.idle else None
+            process = search.idle_processes.pop() if search.idle_processes else None
         if process is None:
-            process = _Process()
-            process.ask(state.setup)
+            process = _ChildProcess()
+            process.request(search.setup)
             return process
-        if process.is_warm:
+        if process.is_reusable:
             return process
-        process.end()
+        process.stop()
 
 
-def _forget(search: str) -> None:
+def _forget(search_id: str) -> None:
     with _lock:
-        state = _searches.pop(search, None)
-    for process in state.idle if state is not None else ():
-        process.end()
+        search = _searches.pop(search_id, None)
+    if search is not None:
+        for process in search.idle_processes:
+            process.stop()
