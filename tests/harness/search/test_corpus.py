@@ -70,7 +70,7 @@ def test_a_correct_register_passes_the_control_run_whatever_the_schedule_has(onl
     plan = plan_for(read_campaign(bundled()["register"]), 0, where, source="register")
     cas = next(op for op in plan.operations if op.action == "cas" and op.seen is not None)
     operations = (replace(cas, seen=None, value=[1, 2]),) if only_cas else plan.operations
-    control = retest._control(replace(plan, operations=operations))
+    control = retest._control_plan(replace(plan, operations=operations))
     assert execute(control, subject=where.subject).verdict.validity == "valid"
 
 
