@@ -21,6 +21,7 @@ LINE_CHARS_MAX = 20_000
 _WORD_START = r"(?<![^\W_])"
 """A token must not follow a letter or a digit, because long Base64 data contains any short prefix by chance."""
 _REST_OF_WORD = re.compile(r"[\w-]*")
+_LONG_WORD = re.compile(r"\w{20}")
 _CREDENTIAL = "(?:key|token|pass(?:word)?|pwd?)"
 
 
@@ -94,9 +95,14 @@ FORMATS = (
 storage keys are not listed either: they are any 64 bytes in Base64, and so is each Ed25519 signature."""
 
 
+def _may_have_token(line: str) -> bool:
+    """Return whether `line` is worth searching.  A short token, such as an AWS key ID, need not look random."""
+    return _LONG_WORD.search(line) is not None or looks_random(line)
+
+
 def find_tokens(text: str) -> Iterator[tuple[str, str]]:
     """Yield the description and the value of each token in `text`."""
-    for line in filter(looks_random, text.splitlines()):
+    for line in filter(_may_have_token, text.splitlines()):
         for description, pattern in FORMATS:
             for match in pattern.finditer(line, 0, LINE_CHARS_MAX):
                 # Services lengthen their tokens over time, so take the rest of the word, too.

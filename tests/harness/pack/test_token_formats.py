@@ -69,3 +69,8 @@ def test_each_format_has_an_example():
 )
 def test_a_hash_or_base64_data_is_no_token(text):
     assert list(find_tokens(text)) == []
+
+
+def test_a_key_id_with_few_digits_is_found():
+    key_id = "AKIA" + "LPNONVIUAJKEXJZ6"
+    assert list(find_tokens(f"signed as {key_id}")) == [("an AWS access key ID", key_id)]
