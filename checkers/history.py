@@ -121,9 +121,9 @@ accepted.
         traffic     {bytes}: the bytes sent on all links, as the relay or the simulator counted them
         memory      {rss_bytes}: the memory of the node's processes, as its machine reports it
         heap        {parts}: the bytes that each attribute of the node holds, as the simulator measured them
-        starved     {for_ns, own, held_up}: the node's machine had no idle processor for that long, until this event.
+        starved     {for_ns, own, held_up}: the node's machine had no idle CPU for that long, until this event.
                     own: the run would have filled the machine alone. held_up: one of its processes waited much for a
-                    processor. Each is false if it is missing
+                    CPU. Each is false if it is missing
         harness-stood-still   {for_ns}: the harness could do nothing for that long, until this event. Only a real run
                     that judges latency records it, as an event of node 0
         shared-state  {names}: the simulated nodes of a class have changed these variables of the class or its module.

@@ -46,7 +46,7 @@ class Anomaly(msgspec.Struct, frozen=True):
 
 
 class Doubt(NamedTuple):
-    """A reason for unknown: something was late while the machine had no idle processor.  `load` says who filled it."""
+    """A reason for unknown: something was late while the machine had no idle CPU.  `load` says who filled it."""
 
     load: Load
     message: str
@@ -143,7 +143,7 @@ class Verdict(msgspec.Struct, frozen=True):
     `notes` name the checks that were left out, actions that were never sent, and breaches of the node contract.
     `remarks` has those of them as data on which a program may act.
 
-    `load` is set if the verdict is unknown because the machine had no idle processor.  It is "outside" if load from
+    `load` is set if the verdict is unknown because the machine had no idle CPU.  It is "outside" if load from
     outside the run is the only reason, so that another try may decide.  It is "own" if the run filled the machine.
     """
 

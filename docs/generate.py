@@ -1,4 +1,4 @@
-"""Writes the parts of the manual that repeat the code, such as the claims, checkers, options and faults.
+"""Writes the parts of the manual that are generated from the code, such as the claims, checkers, options and faults.
 
 A part stands between the lines `<!-- reference: NAME -->` and `<!-- end of reference -->`.  It is committed, so that
 the pages are whole on GitHub, too.  `make reference` renews all parts, and a test fails while one is stale.
@@ -300,7 +300,7 @@ def _meaning(action: argparse.Action) -> str:
     parts = [_escaped(help_text)] if help_text else []
     if action.choices and not all(str(choice) in help_text for choice in action.choices):
         parts.append(f"one of {_names(action.choices)}")
-    has_default = action.nargs != 0 and isinstance(action.default, str | int | float)
+    has_default = action.nargs != 0 and isinstance(action.default, str | int | float) and action.default != ""
     if has_default and "default" not in help_text:
         parts.append(f"default `{action.default}`")
     return "; ".join(parts)

@@ -54,7 +54,7 @@ from checkers.verdict import (
 
 NAME = "accountability"
 LATENESS = ("not-proven-everywhere", "suspicion-stands")
-"""These anomalies are unknown if the machine had no idle processor for half of the run."""
+"""These anomalies are unknown if the machine had no idle CPU for half of the run."""
 FORKING = ("equivocate", "double-propose")
 """Strategies that sign two commits for one slot in every round, and send both."""
 

@@ -139,7 +139,7 @@ class _Judge:
         self._disturbed = set(self._told)  # nodes whose next event has rounds under a fault, or from the start
         self._lifted = 0  # the time when the last fault was lifted
         self._k = 0
-        # A node that waits for a processor does not answer.  Its peers may consider it dead for one exchange longer.
+        # A node that waits for a CPU does not answer.  Its peers may consider it dead for one exchange longer.
         exchange_ns = header.deadline.exchange_ns
         self._starved = [Span(time.span.begin, time.span.end + exchange_ns) for time in evidence.starved]
         self._anomalies: list[Anomaly] = []
@@ -278,7 +278,7 @@ class _Judge:
         return None
 
     def _busy(self, node: int, span: Span) -> bool:
-        """Whether a machine had no idle processor at some time in `span`, or may have had none without a report."""
+        """Whether a machine had no idle CPU at some time in `span`, or may have had none without a report."""
         unheard = span.end > self._evidence.heard_until(node)
         return unheard or any(one.begin <= span.end and span.begin <= one.end for one in self._starved)
 

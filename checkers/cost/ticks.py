@@ -49,7 +49,7 @@ SPECIFICATION |= {"gossip": 8, "validation": 2}  # the names of the two times th
 NAMES_SHOWN = 20
 OTHER_BUDGETS = "these are the budgets of the specification; the table [ticks] in the subject file can give others"
 PROCESSES_BESIDE = 2
-"""The harness and its relay also need processor cores."""
+"""The harness and its relay also need CPU cores."""
 EVENTS_SHOWN = 20
 WORKS = ("verify", "hash", "update")
 

@@ -7,7 +7,7 @@ The nodes name their counts.  In the simulator equal plans give equal counts, so
 without a budget are only reported.  In the simulator, `bytes_sent` is at least what the harness has counted itself.
 
 Unknown: a budget is set, and a correct node did not report the count, or ended before its last report.  If the reported
-part already exceeds the budget, the result is invalid.  But it is unknown if the machine had no idle processor for at
+part already exceeds the budget, the result is invalid.  But it is unknown if the machine had no idle CPU for at
 least half of the run: everything then takes longer, and the same writes need more rounds of gossip.
 
 Cannot see: work that a node does not count, and the cost of a single write.

@@ -366,7 +366,7 @@ class Evidence:
 
     @cached_property
     def starved(self) -> list[Starved]:
-        """The times when the machine of a node had no idle processor."""
+        """The times when the machine of a node had no idle CPU."""
         return [
             Starved(
                 event.node,
@@ -378,7 +378,7 @@ class Evidence:
         ]
 
     def starvation(self, when: Span, node: int | None = None, *, share: float = 0.5) -> Doubt | None:
-        """A doubt about lateness if the machine of `node` had no idle processor for `share` of `when`; else None.
+        """A doubt about lateness if the machine of `node` had no idle CPU for `share` of `when`; else None.
 
         Without `node`, any machine counts.
         """

@@ -1,6 +1,6 @@
-"""The times when the machine had no idle processor, and whose load filled it.
+"""The times when the machine had no idle CPU, and whose load filled it.
 
-A node without a processor is late, so lateness in such a time is unknown and not invalid.  If the load came from
+A node without a CPU is late, so lateness in such a time is unknown and not invalid.  If the load came from
 outside the run, another try may decide.  If the run itself filled the machine, the load may be a part of the bug.
 """
 
@@ -18,9 +18,9 @@ OWN_LOAD = "the run itself filled the machine"
 
 
 class Starved(NamedTuple):
-    """A time when the machine of `node` had no idle processor.
+    """A time when the machine of `node` had no idle CPU.
 
-    `own`: the run would have filled it alone.  `held_up`: some process of the run waited much for a processor.
+    `own`: the run would have filled it alone.  `held_up`: some process of the run waited long for a CPU.
     """
 
     node: int

@@ -1,10 +1,10 @@
 """Tells nodes that are stuck from nodes that a busy machine has made late.
 
-A node that answers promptly has a processor.  If all nodes do so for long, and no answer changes, then more processors
+A node that answers promptly has a CPU.  If all nodes do so for long, and no answer changes, then more CPUs
 would not have helped.  So a full machine excuses neither a node that stays behind, nor one that refuses each request.
 
 An error counts as an answer only if it comes from the node.  A server may also refuse promptly while it works hard to
-start.  So errors do not count in times when a process of the run waited much for a processor.
+start.  So errors do not count in times when a process of the run waited long for a CPU.
 
 Cannot see: a node that is stuck and lets its clients time out.  On a full machine, that run is unknown.
 """
@@ -25,7 +25,7 @@ STUCK_NS_MAX = 30_000_000_000
 """Nodes are stuck after STUCK_DEADLINES deadlines, or after this time if their deadline is long."""
 PROMPT_NS = 100_000_000
 GAP_DEADLINES = 0.5
-"""A node had a processor between two prompt answers that are at most so many deadlines apart."""
+"""A node had a CPU between two prompt answers that are at most so many deadlines apart."""
 _NO_CONTACT = re.compile(r"connect|time-? ?out|timed out|broken pipe|unreachable|closed|\bEOF", re.IGNORECASE)
 
 

@@ -22,8 +22,8 @@ This checker is never invalid.  It is unknown if one of these is true:
     - The faults began although no write had gone through the whole system, for example because no worker had started.
     - Too few operations were answered during the load.
 
-A busy machine can hide the effect of a fault.  If no processor was idle, the verdict says so.  If other programs caused
-that, the run is tried again.
+A busy machine can mask the effect of a fault.  If no CPU was idle, the verdict says so.  If other programs caused
+that, the run is retried.
 
 Cannot see: whether a fault hit something important.
 
@@ -94,7 +94,7 @@ LEAD_NS = 2_000_000_000
 
 
 class ExposureOptions(Options, frozen=True, kw_only=True):
-    """`writes_min` and `reads_min`: so many writes and reads must succeed during the load.
+    """`writes_min` and `reads_min` are the numbers of writes and reads that must succeed during the load.
 
     In a run without objects, a request for the list of members counts as a read.
 

@@ -1,7 +1,7 @@
 """Names the failed write whose value an anomaly's read has shown.
 
 The models never get a failed call, so to them such a value comes from nowhere.  The usual cause is a client that logs
-`fail` after a time-out, where `info` would be right.
+`fail` after a timeout, where `info` would be right.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ reported states with the nodes that it could reach:
 Early in a run, a node may not be connected to each peer yet.  An alarm is then false if the node could still reach a
 quorum of the members that it had reported, or if the alarm outlasts the time to connect.
 
-Unknown: the machine had no idle processor for at least half of the time in question; the run ended before a node had to
+Unknown: the machine had no idle CPU for at least half of the time in question; the run ended before a node had to
 be healthy; some events of a node are lost; the network is too slow or lossy even without faults.
 
 Cannot see: a state that a node never reports, and a partition by faults that only slow links down or lose frames.
@@ -249,7 +249,7 @@ class _Times:
         return any(begin <= 0 and until < end for begin, end in spans)
 
     def _late(self, node: NodeStates, meanwhile: Span, anomaly: Anomaly) -> None:
-        """Report the anomaly.  If the node's machine had no idle processor meanwhile, excuse it."""
+        """Report the anomaly.  If the node's machine had no idle CPU meanwhile, excuse it."""
         starvation = self._evidence.starvation(meanwhile, node.number)
         if starvation:
             self.excused.append(starvation.about(anomaly.message))

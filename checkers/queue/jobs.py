@@ -11,7 +11,7 @@
 
 A job of unknown outcome may have an effect or none.  A read before the final ones may be stale.
 
-Unknown: a final read is missing, no job was accepted, or jobs are missing on a machine that had no idle processor.
+Unknown: a final read is missing, no job was accepted, or jobs are missing on a machine that had no idle CPU.
 
 Cannot see: an effect that comes after the last read; two effects that the subject lists as one.
 

@@ -9,7 +9,7 @@
 This checker reports the latency of the answers, but only the checker `latency` judges it.
 
 A planned operation that never began, because its client was still waiting, counts as unanswered.  Such an operation
-does not count if it was due less than one time-out before the end of the load.
+does not count if it was due less than one timeout before the end of the load.
 
 Writes that a client sent in one request count as one operation, because the node answers them together.  Writes to a
 node with a twin do not count.  Refusals that `gate_local_writes` demands do not count in `ok_min`.  If the subject
@@ -20,7 +20,7 @@ in this extra time do not count in the shares of ok outcomes, if they went to th
 A node that is up and refuses always counts.
 
 Unknown: too few operations, or none for a budget; a budget was missed only through operations that were late, and the
-machine had no idle processor for at least half of the load; a start was slow, and the same holds for half of its time.
+machine had no idle CPU for at least half of the load; a start was slow, and no CPU was idle for half of it.
 
 Cannot see: operations that never began, if the history was stored without its plan or they depend on an earlier read;
 operations without an answer when the history ends.

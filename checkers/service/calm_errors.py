@@ -1,4 +1,4 @@
-"""Finds the errors that no fault explains: exceptions and time-outs before the first fault.  A refusal is no error.
+"""Finds the errors that no fault explains: exceptions and timeouts before the first fault.  A refusal is no error.
 
 A node may still be starting.  So its errors do not count until it has first answered that action, unless it never does.
 Nothing counts on a network that is slow or lossy throughout.

@@ -2,7 +2,7 @@
 
     `command-failed`  a test command ended with another exit code
 
-A command that a fault or the time-out has ended has the outcome "info", and is no failure.
+A command that a fault or the timeout has ended has the outcome "info", and is no failure.
 
 An exit code alone proves no progress, because a driver (a command that makes load) must tolerate faults and so may exit
 with 0 after nothing but errors.  So the result is unknown unless a final command has passed after a driver, or a

@@ -10,7 +10,7 @@
     `deadlock`      threads of a simulated program wait for each other.  This is found when the node stops
     `storm`         messages, timers or tasks multiplied until a simulated run had spent its budget of work, and ended
 
-These exits are no crash:
+These exits do not count as crashes:
 
     - A Byzantine node ends.
     - A node ends while it is no longer a member, or while a fault has damaged its files.
@@ -19,7 +19,7 @@ These exits are no crash:
     - A node with a restart policy ends under faults.  It is a crash if a ready node ends before the first fault,
       or still keeps ending after the heal.
 
-Cannot see: a node that hangs (see `availability`), or one that a supervisor restarts before the backend looks.
+Cannot see: a node that hangs (see `availability`), or one that a supervisor restarts before the backend polls it.
 
 For maintainers: Each anomaly has data["cause"], which tells different crashes apart (`causes`).  It has
 data["advice"] if a restart policy or `depends_on` may be all that the node lacks.  The backend reports

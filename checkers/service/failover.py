@@ -8,7 +8,7 @@
 With `claimed = false`, the anomaly is only a note.  It is also a note if the cluster later needed the adapter's
 `recover`, because earlier faults may then be why it did not serve.
 
-Unknown: the machine had no idle processor for half of the time waited.
+Unknown: the machine had no idle CPU for half of the time waited.
 
 Cannot see: the writes of a user's workload; a node that the load has never asked.
 

@@ -9,7 +9,7 @@ that of a `cas` with an old value, counts as served.  Delays that the harness ha
 
 Unknown: too few requests for the percentile; the result depends on refusals that may be right answers, on requests
 whose clients gave up within the budget, on the time in the clients' queues, or on times in which the harness stood
-still or the machine had no idle processor; the harness could not keep the rate; no fault was followed by enough load to
+still or the machine had no idle CPU; the harness could not keep the rate; no fault was followed by enough load to
 show a recovery.
 
 Cannot see: whether the time was spent in the node or in its client library; in the simulator, the time of computing.
@@ -294,7 +294,7 @@ def _slowest(slow: list[Wait]) -> list[int]:
 
 
 def _excuses(evidence: Evidence, budget: LatencyBudget, slow: list[Wait]) -> list[Doubt]:
-    """Return a doubt for each wait that would have been quick without the time in which no processor was idle.
+    """Return a doubt for each wait that would have been quick without the time in which no CPU was idle.
 
     A full machine also fills a node's queues, so it excuses a request that was not served in that time.
     """

@@ -16,7 +16,7 @@ UNSENT = (client_errors.NO_CONNECTION, client_errors.TOO_MANY_REQUESTS)
 
 
 class Lateness:
-    """Knows the failures that a machine without an idle processor can cause in a correct mesh."""
+    """Knows the failures that a machine without an idle CPU can cause in a correct mesh."""
 
     def __init__(self, evidence: Evidence) -> None:
         self._quorum = evidence.header.quorum

@@ -8,7 +8,7 @@ This checker is never invalid, because a correct system may refuse under faults.
     - An action never succeeded, and contention does not explain that: it kept raising an exception that no other action
       raised, or it was tried ten times.  A `cas`, or an action of a user's workload, may be refused throughout one run,
       but not throughout a sweep.
-    - Before the first fault, a fifth of all requests, or of those with one action, ended in exceptions or time-outs.
+    - Before the first fault, a fifth of all requests, or of those with one action, ended in exceptions or timeouts.
       This needs at least ten such requests.  Errors of a node that is still starting do not count.  For a stored
       plan from before version 0.7.0, this is only a note.
     - Most planned operations never began, because their clients were still waiting.

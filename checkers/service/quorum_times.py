@@ -40,9 +40,9 @@ Seconds = Annotated[float, Meta(gt=0, le=300)]
 class QuorumOptions(Options, frozen=True, kw_only=True):
     """`size`, `detect_s` and `recover_s` are those of the table `[quorum]` in the subject's file.
 
-    With `elects`, only a leader may take writes, and a side may need both times to elect one.  Such a subject need not
-    answer reads without a quorum.  With `both_sides`, a run is unknown unless clients have met a side without a quorum,
-    and a side with one.
+    With `elects`, only a leader may take writes, and a side has `detect_s` plus `recover_s` to elect one.  Such a
+    subject need not answer reads without a quorum.  With `both_sides`, a run is unknown unless clients have met a side
+    without a quorum, and a side with one.
     """
 
     size: Size = "n - f"

@@ -13,7 +13,7 @@ A side has all nodes that an open link in any direction joins.  For `refused-wit
 correct nodes directly, over links that lose nothing and whose round trips take less than a quarter of the time to
 detect.  The start of a run counts as the end of a partition.  Both times have 250 ms more, for late timers.
 
-Unknown: the machine had no idle processor for at least half of the time in question.
+Unknown: the machine had no idle CPU for at least half of the time in question.
 
 Cannot see: a wrong state that ends between two requests, a node that counts a peer which it hears but cannot reach, and
 runs in which members are removed or added.

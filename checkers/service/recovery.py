@@ -20,7 +20,7 @@ An adapter's `recover` starts the deadline again, and a note says that it was ne
 The result is unknown if one of these is true:
 
     - `recover` failed.
-    - The machine had no idle processor for half of the time waited.  Nodes that answer promptly and never change are
+    - The machine had no idle CPU for half of the time waited.  Nodes that answer promptly and never change are
       still invalid.
     - The requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
     - A fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
@@ -79,7 +79,7 @@ NOT_RECOVERED = "not-recovered"
 CLEARLY_LATE = 1.2
 TIMEOUT_S_MAX = 60
 HEAVY_LOSS = 0.1
-"""From this share on, the retransmissions of a correct node can outlast a client's time-out again and again."""
+"""From this share on, the retransmissions of a correct node can outlast a client's timeout again and again."""
 
 
 class _Finding(NamedTuple):

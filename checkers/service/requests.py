@@ -53,7 +53,7 @@ class PlannedLoad(msgspec.Struct, frozen=True):
 
 
 class Requests(NamedTuple):
-    """`ended` has no requests to nodes with a twin.  `patience_ns` is the clients' time-out, 0 if unknown."""
+    """`ended` has no requests to nodes with a twin.  `patience_ns` is the clients' timeout, 0 if unknown."""
 
     ended: list[Operation]
     flying: list[Operation]
@@ -62,7 +62,7 @@ class Requests(NamedTuple):
 
     @classmethod
     def of(cls, evidence: Evidence, load: PlannedLoad | None = None) -> Requests:
-        """`never_begun` has the requests that were due a whole time-out before the end of the load."""
+        """`never_begun` has the requests that were due a whole timeout before the end of the load."""
         load = load or load_as_run(evidence)
         patience_ns = load.operation_timeout_ns
         twinned = evidence.nodes_under("twins")

@@ -8,7 +8,7 @@ that meets the budget would fail all of them with a probability of at most CHANC
 
 In a node's quiet time, the node surely ran and no machine starved, and this had been so for as long as a recovery may
 take.  An operation that needs a quorum also needs n - f correct nodes with their disks, over links without any fault.
-It has no quiet time if the network alone loses frames, or is too slow for the clients' time-out or for the probes.
+It has no quiet time if the network alone loses frames, or is too slow for the clients' timeout or for the probes.
 
 A starved machine explains no refusal, so refusals count in that time, too.  If a node was only late (`lateness`) with
 all its operations in that time, the result is unknown.
@@ -69,7 +69,7 @@ def unserved(
 
     Also returns doubts about nodes that load may have kept from answering, and notes about nodes without an ok answer
     that had too few operations to judge.  `budgets` is the least share of ok outcomes of each level, 0 for none.
-    `patience_ns` is the clients' time-out, 0 if unknown.
+    `patience_ns` is the clients' timeout, 0 if unknown.
     """
     anomalies, notes = _judge(evidence, asked, budgets, patience_ns, [time.span for time in evidence.starved])
     doubt = evidence.starvation(Span(0, evidence.end), share=0)

@@ -12,7 +12,7 @@ worker.  The worker has worked if each object shows new work:
     `stuck-worker`   a worker has not worked in its last turn, which was long enough for a standby to take over
     `late-worker`    it has worked only later than that
 
-Unknown: the machine had no idle processor for half of that turn.
+Unknown: the machine had no idle CPU for half of that turn.
 
 Cannot see: a stuck worker that the turn of another one has restarted; a write that no read shows.  A note names these.
 Where a changed answer is the only sign, earlier work that shows late counts for the worker that is alone.
@@ -185,7 +185,7 @@ def _blame(evidence: Evidence, turn: Turn, waiting: list[ObjectEntry], found: Fi
         message += f"{entry.name} shows none of {counted(len(accepted), 'acknowledged write')}"
     else:
         message += f"no write to {entry.name} succeeded; clients got {frequent_errors(writes)}"
-    if busy := evidence.starvation(waited):  # prompt answers of other nodes do not show that the worker had a processor
+    if busy := evidence.starvation(waited):  # prompt answers of other nodes do not show that the worker had a CPU
         found.unknown.append(busy.about(message))
         return
     last_look = next((op for op in reversed(requests) if _is_look(entry, op)), requests[-1])

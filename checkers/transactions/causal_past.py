@@ -1,6 +1,6 @@
 """Finds the writers of a key that a read must know through a chain of causes, but does not show.
 
-Theory of operation.  A vector clock has an entry for each session, and each time-out begins a new session.  So the
+Theory of operation.  A vector clock has an entry for each session, and each timeout begins a new session.  So the
 causal past of a transaction is a set of bits here, one for each transaction, and sessions cost nothing.  It is the
 union of the pasts of the direct causes.
 

@@ -15,7 +15,7 @@ these edges: a cycle of the class exists if an edge of the needed kind lies with
 shortest way back from the end of such an edge to its start.  To forbid adjacent rw edges, a search gives each vertex
 two copies: an rw edge enters the second copy, and no rw edge leaves that copy.
 
-The components decide in linear time whether a cycle exists, so no verdict depends on a time-out.  The budget of steps
+The components decide in linear time whether a cycle exists, so no verdict depends on a timeout.  The budget of steps
 limits only two things: the search for a shorter example, and telling G-single from G-nonadjacent.
 """
 

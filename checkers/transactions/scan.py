@@ -83,7 +83,7 @@ class Scan(ABC):
         self._steps = bytearray()  # as JSON, which takes a tenth of the memory
         self._ends = array("q", [0])  # for each transaction, the end of its steps
         self._uninvoked = array("i")  # the lines of the answers without an invocation
-        self._timed_out: dict[Any, int] = {}  # for a process, the line of its last time-out
+        self._timed_out: dict[Any, int] = {}  # for a process, the line of its last timeout
         self._time_implies_process_order = True
         self._initial: InitialRegisters | None = None
 
@@ -163,7 +163,7 @@ class Scan(ABC):
                     continue
                 if not _repeats(steps, asked):
                     asked = self._checked(asked, invoked_at)
-                    if not _repeats(_whole(steps), asked):  # nobody can tell what has happened, as after a time-out
+                    if not _repeats(_whole(steps), asked):  # nobody can tell what has happened, as after a timeout
                         self.outcomes["info"] += 1
                         self._add_unacknowledged(line, asked, instant_before, earlier)
                         take(txn, _writes(asked))
@@ -180,7 +180,7 @@ class Scan(ABC):
                 raise ValueError(f"{named(line)}: processes, keys and written values are numbers or strings") from None
 
     def _accept_without_invocation(self, line: int, process: Any) -> None:
-        """Some files have only answers.  But a late answer to a time-out would count its transaction twice."""
+        """Some files have only answers.  But a late answer to a timeout would count its transaction twice."""
         if process in self._timed_out:
             problem = f"process {show(process)} timed out in {named(self._timed_out[process])}"
             raise ValueError(f"{named(line)}: completes no invocation; {problem}. Keep only one of the two lines")
@@ -417,13 +417,13 @@ def _answered(overtaken: dict[Any, list[Invocation]], process: Any, last: Invoca
 
 
 def _unanswered(pending: dict[Any, Invocation], overtaken: dict[Any, list[Invocation]]) -> Iterator[Event]:
-    """Yield a time-out for each invocation that is still open.  This generator starts when the history has ended."""
+    """Yield a timeout for each invocation that is still open.  This generator starts when the history has ended."""
     waiting = list(pending.items())
     for process, invocations in overtaken.items():
         waiting += [(process, invocation) for invocation in invocations]
     pending.clear()
     overtaken.clear()
     for process, invocation in waiting:
-        pending[process] = invocation  # the time-out below finds exactly this one
+        pending[process] = invocation  # the timeout below finds exactly this one
         line, steps, _, _ = invocation
         yield line, process, "info", steps

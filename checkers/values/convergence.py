@@ -8,7 +8,7 @@ hash of the commits that it has accepted, and a hash of its values.
     `diverged`                    the final digests of the core nodes differ, or their final reads do
     `late`                        the core nodes became equal later than the deadline
 
-If the machine had no idle processor for at least half of the time since the heal, the result is unknown in place of
+If the machine had no idle CPU for at least half of the time since the heal, the result is unknown in place of
 `diverged` or `late`.  It stays invalid if the nodes answer promptly and their different values do not change for
 STUCK_DEADLINES deadlines.
 
@@ -196,9 +196,9 @@ def _one_root_since(digests: list[_Digest], nodes: int) -> int | None:
 
 
 def _stuck(polls: list[_Digest], core: list[int], deadline: Deadline) -> bool:
-    """Whether every core node had enough time with a processor after the last change of any root.
+    """Whether every core node had enough time with a CPU after the last change of any root.
 
-    A node had a processor between two answers that are at most one round of gossip apart.
+    A node had a CPU between two answers that are at most one round of gossip apart.
     """
     polls_of: dict[int, list[_Digest]] = {node: [] for node in core}
     for poll in polls:

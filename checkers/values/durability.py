@@ -18,7 +18,7 @@ this is true:
 
 Such a loss is only counted, unless `wipe_excuses` is false.  This holds for stable writes, too; the checker `quorum`
 demands more of them.  If a final read is missing, the result is never valid.  A node that was ever wiped is not judged
-for its removes.  On a machine without an idle processor, a write or a remove that only some core nodes lack may be
+for its removes.  On a machine without an idle CPU, a write or a remove that only some core nodes lack may be
 late, and the result is unknown.
 
 Cannot see: counters (see `counter`); a write that is lost and written again; a resurrection that an unseen add of

@@ -3,7 +3,7 @@
     `duplicate-id`  two operations `generate` succeeded with the same id, on any nodes and at any time
 
 An id is any JSON value. 1, 1.0, true and "1" are four ids, and the order of an object's fields does not matter.  An id
-must not be repeated after a restart either, even if the subject is not durable: its clients still have their ids.
+must not be reused after a restart either, even if the subject is not durable: its clients still have their ids.
 
 Unknown: fewer than two ids.
 

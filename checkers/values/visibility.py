@@ -91,7 +91,7 @@ class _Written(Struct, gc=False):
 class _Judge:
     """Follows which commits the reads of each node include, and judges the reads.
 
-    The values are judged afterwards, one object after the other.  Otherwise the processor would spend most of its time
+    The values are judged afterwards, one object after the other.  Otherwise the CPU would spend most of its time
     on waiting for memory.
     """
 

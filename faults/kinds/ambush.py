@@ -66,7 +66,7 @@ class Ambush(ReactiveFault, frozen=True, tag="ambush"):
 
 
 class AmbushSpec(ReactiveSpec, frozen=True, kw_only=True, tag="ambush"):
-    """`round_s` is about the subject's election time-out.  The seed draws `liars` nodes that sign lies."""
+    """`round_s` is about the subject's election timeout.  The seed draws `liars` nodes that sign lies."""
 
     round_s: Annotated[float, Meta(ge=0.001, le=600)] = 0.5
     liars: Annotated[int, Meta(ge=0)] = 0

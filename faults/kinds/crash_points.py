@@ -23,7 +23,7 @@ CRASH_POINTS = Capability("crash-points", shown="crash point", role_word="crash-
 
 
 class CrashPoints(ReactiveFault, frozen=True, tag="crash-points"):
-    """`nodes` may crash, and `disk` is that of each kill.  `round_ns` is about the subject's election time-out."""
+    """`nodes` may crash, and `disk` is that of each kill.  `round_ns` is about the subject's election timeout."""
 
     nodes: tuple[int, ...]
     round_ns: int
@@ -45,7 +45,7 @@ class CrashPoints(ReactiveFault, frozen=True, tag="crash-points"):
 
 
 class CrashPointsSpec(ReactiveSpec, frozen=True, kw_only=True, tag="crash-points"):
-    """`round_s` is about the subject's election time-out."""
+    """`round_s` is about the subject's election timeout."""
 
     round_s: Annotated[float, Meta(ge=0.001, le=600)] = 0.5
     disk: CrashFate = "keep"

@@ -1,7 +1,7 @@
 """Dead connection: an open TCP connection passes nothing ever again, while new ones work, as behind a firewall.
 
 A connection dies when data is about to arrive over it.  That data is lost, but its acknowledgement arrives.  So a
-caller that waits for a reply has nothing to retransmit, and only its own time-out or TCP keepalive can end the wait.
+caller that waits for a reply has nothing to retransmit, and only its own timeout or TCP keepalive can end the wait.
 
 An end that does send is told by its kernel in the end: Linux gives up after about 15 minutes of retransmissions, or
 after nine keepalive probes.  No deadline is that long.  So once the fault is lifted, a segment on a dead connection
@@ -11,7 +11,7 @@ The fault took effect if a connection has died.
 
 A connection that opens during the fault dies only if no other connection between its two nodes has died yet.
 
-A sweep has this fault only in `opening-dead-connections`, because other campaigns wait less long than a usual time-out.
+A sweep has this fault only in `opening-dead-connections`, because other campaigns wait less long than a usual timeout.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from faults.words import on, phrase
 
 NOTHING_TO_HIT = "dead connections had nothing to hit: no TCP connection between the nodes carried data"
 
-# Swarms do not draw it, because their deadline is shorter than a usual time-out.
+# Swarms do not draw it, because their deadline is shorter than a usual timeout.
 DEAD_CONNECTION = Capability(
     "dead-connection",
     shown="dead connection",

@@ -76,7 +76,7 @@ MOMENT, MESSAGE, REQUEST, ELECTIONS = 0.00001, 0.001, 0.1, 3.0
 FAULT_KINDS_KEPT = 0.7
 """A run leaves out each other fault.  So a few faults come many times in a row, and some runs lose no node's memory."""
 LOADED_RUNS = 1 / 3
-"""The other runs have almost no load, and so play more scenes in the same processor time."""
+"""The other runs have almost no load, and so play more scenes in the same CPU time."""
 RATE_MIN, RATE_MAX = 4, 40
 BURST_MIN, BURST_MAX = 2, 128
 STEPS_MAX = 16

@@ -40,7 +40,7 @@ class Scenes(ReactiveFault, frozen=True, tag="scenes"):
 
 
 class ScenesSpec(ReactiveSpec, frozen=True, kw_only=True, tag="scenes"):
-    """`round_s` is about the subject's election time-out."""
+    """`round_s` is about the subject's election timeout."""
 
     round_s: Annotated[float, Meta(ge=0.001, le=600)] = 0.5
 

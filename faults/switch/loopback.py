@@ -1,6 +1,6 @@
 """Tells a client that a packet filter has reset its connection within its node.
 
-A filter's `reject` answers only the sender of a reply.  The client would wait until its time-out.  So the switch reads
+A filter's `reject` answers only the sender of a reply.  The client would wait until its timeout.  So the switch reads
 the node's loopback device, and sends the other reset when it has seen a reply and then the filter's answer.  If that
 answer was the client's own, the second reset meets no connection.
 """

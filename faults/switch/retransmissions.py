@@ -96,7 +96,7 @@ class _Connection:
         oldest, *later = self.unacknowledged
         if self.is_backing_off:
             return [oldest]
-        # The kernel suspects no loss yet, so it would not send the rest.  Its first time-out is that long if it has
+        # The kernel suspects no loss yet, so it would not send the rest.  Its first timeout is that long if it has
         # taken an earlier partition for one round trip.
         return [oldest, *(sent for sent in later if sent.was_dropped)]
 

@@ -38,7 +38,7 @@ def add_options(parser: ArgumentParser) -> None:
     add("--initial", type=_initial, metavar="EDN", help="the first value of each register or list; by key: x:0,y:0")
     add("--nil-read", choices=("nil", "any"), help="any: a read of nil matches every state, as in Knossos")
     add("--total", type=_total, help="the total of a bank; default: that of the first read")
-    add("--negative-balances", action="store_const", const=True, help="a bank may have them")
+    add("--negative-balances", action="store_const", const=True, help="allow negative balances in a bank")
     add("--no-repeats", dest="repeats", action="store_const", const=False, help="no message of a queue comes out twice")
     add("--independent", action="store_const", const=True, help="each value is [key value]")
     add("--by-time", action="store_const", const=True, help="order the events by `time`, and not by their lines")

@@ -4,7 +4,7 @@ A poll does not tell its cursor.  But a consumer goes on where its last successf
 
 - `assign` keeps the position in each key that the consumer had before.  With `seek-to-beginning?` it may go back.
 - A failed transaction leaves the position as it was, so the consumer gets the same entries again.
-- After a time-out, the consumer may be at the old position, or at the new one.
+- After a timeout, the consumer may be at the old position, or at the new one.
 - `crash` ends all positions.  After `subscribe`, the broker may move the consumer between any two calls.
 - Within one call, the consumer may move only in the keys of the call's `rebalance-log`.
 """

@@ -39,5 +39,5 @@ its turn for ever.  So would one that blocks in a call that we do not hold.  A w
 `kernel/` is the only code that knows system calls, and `kernel.program.Program` is its entrance.
 `remote.py` makes one run, in its own process.
 `maelstrom/` and `servers/` join such programs to the simulator's hosts, and `network.py` to a machine's TCP and UDP.
-docs/reference/virtual-time.md says what stays hidden and what is refused.
+docs/reference/virtual-time.md says what virtual time does not show, and what it refuses.
 """
