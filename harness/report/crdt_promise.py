@@ -8,7 +8,7 @@ from harness.nightly.crdt_laws import CRDT_LAWS, crdt_answer
 from harness.nightly.record import Night, Properties, examples_in
 from harness.report.promises import Promise, Row
 
-COLUMNS = ["properties", "examples tonight", "fewest tonight", "fewest in all nights"]
+COLUMNS = ["properties", "examples tonight", "fewest tonight", "fewest in all nightly runs"]
 
 
 def crdt_promise(nights: Sequence[Night]) -> Promise:

@@ -21,7 +21,7 @@ PERCENTILES = {"p50": 2, "p99": 100, "p99.9": 1000, "max": 1}
 ROWS_SHOWN = 12
 METHOD = (
     "Faulted requests overlap a fault, or the time that a budget allows for the recovery. "
-    "A request that failed is slower than all others, unless it was rightly refused. "
+    "A request that failed is slower than all others, unless it was correctly refused. "
     "One that timed out counts with the time that its client waited. A dash stands for too few requests."
 )
 ONLY_WAITS = "The simulator measures only waits. In runs without a budget, it also delays loops and threads on purpose."

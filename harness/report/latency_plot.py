@@ -68,7 +68,7 @@ def latency_plot(evidence: Evidence, anomaly: Anomaly) -> Markup | None:
     )
     legend = _legend(budget, step_ns, has_faults=bool(evidence.faults))
     if any(wait.is_unserved for wait in waits):
-        return joined(plot, legend, tag("p", "Requests that were not served lie on the upper edge.", class_="soft"))
+        return joined(plot, legend, tag("p", "Requests that were not served are at the upper edge.", class_="soft"))
     return joined(plot, legend)
 
 

@@ -40,7 +40,7 @@ def between_the_events(
     rows = merged(event_rows(words, anomaly.events, anomaly.data.get("element", job)), inside)
     yield _table(rows, words.begin_ns)
     if logged:
-        share = f"These are {len(logged)} of {len(log):,} log lines: the gravest, the rarest and the nearest. "
+        share = f"These are {len(logged)} of {len(log):,} log lines: the most severe, the rarest and the nearest. "
         yield tag("p", share, tag("a", "The whole log", href=log_address), class_="soft")
 
 

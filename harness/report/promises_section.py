@@ -26,10 +26,10 @@ MEANINGS = {
     CONVERGENCE: "After all faults are healed, the correct nodes must become equal before a deadline.",
     QUORUM: "A stable write needs a certificate with the votes of a quorum, and is never replaced. Writes of one "
     "commit share a certificate. A Byzantine node is proven if it has signed two commits for one slot, and a correct "
-    "node holds both. That is a fork. Other lies leave no such proof, and the other checkers judge what they did.",
+    "node holds both. That is a fork. Other Byzantine behaviour leaves no such proof, and other checkers judge it.",
     TICKS: "Each phase of a node's own work has a budget in ticks of 250 ns.",
     CRDT_LAWS: "Hypothesis draws states and operations, and tests each law on each type. A law on one type is a "
-    "property. The properties that have had the fewest examples in all nights get their turn first.",
+    "property. The properties that have had the fewest examples over all nightly runs are tested first.",
 }
 RUNS_OF_A_CLAIM = (
     "A claim that has held counts only the valid runs in which its fault took effect. The figures below the table come "

@@ -72,9 +72,9 @@ def legend(marks: Sequence[Mark], *, named: bool, messages: bool) -> Markup:
         (bool({"event", "arrival"} & plain), point("event", x, y), "an event of a node"),
         (messages or "arrival" in kinds, arrow(0, y, WIDTH, y), "a message" if messages else "a write reaches a node"),
         (any(mark.message and mark.message.fate in LOST for mark in marks), lost(0, y, WIDTH - 2, y), "a lost message"),
-        ("lie" in kinds, point("lie", x, y), "a Byzantine node begins a lie"),
-        (any(is_lie(mark) for mark in marks), lie(0, y, WIDTH, y), "a message that it has made up"),
-        ("injected" in kinds, band(1, 1, WIDTH - 2, HEIGHT - 2), "a fault is in force"),
+        ("lie" in kinds, point("lie", x, y), "a Byzantine strategy begins"),
+        (any(is_lie(mark) for mark in marks), lie(0, y, WIDTH, y), "a message that a Byzantine node has forged"),
+        ("injected" in kinds, band(1, 1, WIDTH - 2, HEIGHT - 2), "a fault is active"),
     ]
     items = [
         tag("li", tag("svg", sign, width=WIDTH, height=HEIGHT, class_="sequence", aria_hidden="true"), meaning)

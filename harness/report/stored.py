@@ -222,7 +222,7 @@ def _counts_events_from_zero(header: Header) -> bool:
 def _retried(path: Path) -> Retried | None:
     if not path.is_file():
         return None
-    return decode(read_bytes(path), Retried, msgspec.json.decode, source=str(path), kind="the record of a try")
+    return decode(read_bytes(path), Retried, msgspec.json.decode, source=str(path), kind="the record of an attempt")
 
 
 def _verdict(path: Path) -> Verdict:

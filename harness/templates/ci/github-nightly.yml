@@ -1,4 +1,4 @@
-# Runs new seeds of every campaign each night, and compares the result with earlier nights.
+# Runs new seeds of every campaign each night, and compares the result with earlier nightly runs.
 name: @NAME@ nightly
 on:
   schedule:
@@ -24,13 +24,13 @@ jobs:
           path: ${{ env.NIGHTS }}
           key: @NAME@-nights-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: @NAME@-nights-
-      # If the harness does not even start, the last steps must not publish the report of the night before.
+      # If the harness does not even start, the last steps must not publish the previous run's report.
       - run: rm -rf "$NIGHTS/latest"
       # Only root can cut the power of a real disk.
-      # The first seed follows the clock, so a night that has lost its cache still tries new seeds.
+      # The first seed follows the clock, so a job that has lost its cache still tries new seeds.
       - run: sudo -E env "PATH=$PATH" knhk nightly --for 15m --seed "$(date +%s)000"
         working-directory: ${{ env.KNHK_PROJECT }}
-      # A red run is kept and published, too.
+      # A failed run is kept and published, too.
       - if: always()
         run: sudo chown -R "$(id -u)" .
       - if: always()

@@ -12,7 +12,7 @@
     when: always
   script:
     - cd "$KNHK_PROJECT"
-    # The first seed follows the clock, so a night that has lost its cache still tries new seeds.
+    # The first seed follows the clock, so a job that has lost its cache still tries new seeds.
     - knhk nightly --for 15m --seed "$(date +%s)000" --junit "$CI_PROJECT_DIR/junit.xml"
   after_script:
     # `latest` is a link, so copy the folder behind it.

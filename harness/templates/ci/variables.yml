@@ -1,4 +1,4 @@
-  # Paths begin at the root of the repository. Run `knhk init` again to add what the project has come to need.
+  # Paths begin at the root of the repository. Run `knhk init` again to add the project's new requirements.
   KNHK_PROJECT: @KNHK_PROJECT@
   KNHK_STORE: @KNHK_STORE@
   # The harness is not on PyPI, so do not install it by its name. Name git+https://HOST/REPOSITORY@COMMIT, or a wheel.
