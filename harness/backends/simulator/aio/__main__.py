@@ -172,11 +172,19 @@ def remove_ended(runs: dict[int, Path]) -> None:
 
 
 def fork_subjects() -> None:
-    """Return only in the process of a subject, with the standard input and error that the harness has sent."""
-    gc.freeze()
+    """Return only in the process of a subject, with the standard input and error that the harness has sent.
+
+    Each request names the modules of ours that the subject's first run needs.  All later subjects share their import.
+    """
     with socket.socket(fileno=os.dup(0)) as harness, suppress(ConnectionError):
-        while descriptors := socket.recv_fds(harness, 1, 2)[1]:
+        while True:
+            request, descriptors, _, _ = socket.recv_fds(harness, REQUEST_BYTES, 2)
+            if not descriptors:
+                break
             harness.send(b"f")
+            for name in request.decode().split():
+                import_module(name)
+            gc.freeze()
             pid = os.fork()
             is_child = pid == 0
             for descriptor, standard in zip(descriptors, (0, 2), strict=True):

@@ -21,9 +21,12 @@ WITH_SPARES = "+spares"
 
 
 class Launcher:
-    """Its process ends with the last reference to this object, or with the harness."""
+    """Its process ends with the last reference to this object, or with the harness.
 
-    def __init__(self, plan: Plan, subject: Subject, origin: Origin) -> None:
+    The origin imports the modules `imports` before it forks that process, so later subjects need not import them.
+    """
+
+    def __init__(self, plan: Plan, subject: Subject, origin: Origin, imports: Sequence[str]) -> None:
         self.subject = subject
         self.origin = origin
         self.watches_imports = plan.machines.corrections_0_4
@@ -34,7 +37,7 @@ class Launcher:
         """Whether a run with `spares` has had the trace of a run without them."""
         self._socket, theirs = socket.socketpair()
         with theirs:  # the subject's process also gets our standard error
-            _hand_over(origin.socket, b"f", [theirs.fileno(), 2])
+            _hand_over(origin.socket, " ".join(imports).encode(), [theirs.fileno(), 2])
         weakref.finalize(self, hang_up, self._socket, os.getpid())
         with Connection(os.dup(self._socket.fileno())) as connection:
             connection.send((import_path_for(subject.adapter_file), subject, plan, self.coverage))
@@ -84,7 +87,7 @@ def give_up_spares(launcher: Launcher) -> None:
     launcher.is_retired = True
 
 
-def launcher_for(plan: Plan, subject: Subject) -> Launcher:
+def launcher_for(plan: Plan, subject: Subject, imports: Sequence[str]) -> Launcher:
     global _latest
     launcher = _latest
     if launcher and launcher.origin.owner != os.getpid():
@@ -96,5 +99,5 @@ def launcher_for(plan: Plan, subject: Subject) -> Launcher:
         origin = launcher.origin
     else:
         origin = Origin(str(__package__), environment)
-    launcher = _latest = Launcher(plan, subject, origin)
+    launcher = _latest = Launcher(plan, subject, origin, imports)
     return launcher

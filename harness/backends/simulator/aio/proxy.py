@@ -24,7 +24,7 @@ class AsyncioBackend(ForkedBackend):
         self._launcher: Launcher | None = None
 
     def _new_run(self, imports: Sequence[str]) -> HarnessEnd:
-        self._launcher = self._launcher or launcher_for(self.plan, self.subject)
+        self._launcher = self._launcher or launcher_for(self.plan, self.subject, imports)
         with_spares = self.wants_spares and self._launcher.may_use_spares()
         channel, has_spares = self._launcher.new_run(imports, with_spares=with_spares)
         self.spares_from = self._launcher if has_spares else None

@@ -87,6 +87,9 @@ def _replace_locks() -> None:
         if module is threads:  # it hands over the turns with native locks
             continue
         variables = getattr(module, "__dict__", {})
+        values = list(variables.values())
+        if stand_ins.keys().isdisjoint(map(id, [*values, *map(type, values)])):  # quick, and true for most modules
+            continue
         for name, value in list(variables.items()):
             if id(value) in stand_ins:  # a class or a factory
                 variables[name] = stand_ins[id(value)]

@@ -296,6 +296,9 @@ def _replace_makers() -> None:
     selector_classes = [value for value in vars(selectors).values() if isinstance(value, type)]
     modules = [module for name, module in sys.modules.items() if name != "posix"]  # the simulator's way to real calls
     for holder in (*selector_classes, *modules):
-        for name, value in list(getattr(holder, "__dict__", {}).items()):
+        variables = getattr(holder, "__dict__", {})
+        if stand_ins.keys().isdisjoint(map(id, variables.values())):  # quick, and true for most modules
+            continue
+        for name, value in list(variables.items()):
             if id(value) in stand_ins:
                 setattr(holder, name, stand_ins[id(value)])
