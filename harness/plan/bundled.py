@@ -21,13 +21,17 @@ RENAMED = {"the-order": "acceptance"}
 
 def bundled() -> dict[str, Path]:
     """Return the file of each short campaign by its name, sorted by name."""
+    return dict(_short_campaigns())
+
+
+@cache
+def _short_campaigns() -> dict[str, Path]:
     paths = sorted(CAMPAIGNS.rglob("*.toml"), key=lambda path: path.stem)
     return {path.stem: path for path in paths if path.parent != LARGE}
 
 
-@cache
 def bundled_file(name: str) -> Path:
-    return bundled()[name]
+    return _short_campaigns()[name]
 
 
 def large() -> dict[str, Path]:

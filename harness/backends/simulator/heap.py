@@ -11,7 +11,7 @@ import logging
 import sys
 import threading
 from collections.abc import Iterable, Sequence
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, ModuleType
 
@@ -44,7 +44,7 @@ def sample_times(plan: Plan) -> list[int]:
 def tell_heaps(hosts: Sequence[Host]) -> None:
     """Record the event `heap` for each running node."""
     running = [(host, _unwrapped(host.node)) for host in hosts if host.node is not None and host.has_heap]
-    modules = _modules_of({type(node) for _, node in running})
+    modules = _modules_of(frozenset(type(node) for _, node in running), loaded=tuple(sys.modules))
     seen: set[int] = set()
     shared = _size(map(sys.modules.get, sorted(modules)), modules, seen)
     for host, node in running:
@@ -61,7 +61,8 @@ def _unwrapped(node: object) -> object:
     return node
 
 
-def _modules_of(classes: Iterable[type]) -> set[str]:
+@lru_cache(maxsize=1)
+def _modules_of(classes: frozenset[type], *, loaded: tuple[str, ...]) -> set[str]:
     """Return the loaded modules of the classes' packages.  A module without a package counts with its neighbours."""
     tops = {base.__module__.partition(".")[0] for kind in classes for base in kind.__mro__}
     tops -= {*sys.stdlib_module_names, "harness", "faults"}
@@ -69,7 +70,7 @@ def _modules_of(classes: Iterable[type]) -> set[str]:
     packages = tuple(f"{top}." for top in tops)
     return {
         name
-        for name in list(sys.modules)
+        for name in loaded
         if (name.startswith(packages) if "." in name else name in tops or _folder(name) in folders)
     }
 

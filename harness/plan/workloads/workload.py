@@ -204,8 +204,10 @@ def mixed(
 
 def as_json(value: Any, source: str) -> Any:
     """Return a copy of `value` as a stored plan gives it back: a tuple is then a list.  Raises BadInput."""
+    if value is None or (type(value) is int and _is_element(value)):  # most values, and JSON keeps them as they are
+        return value
     try:
-        return msgspec.json.decode(json.dumps(value, allow_nan=False, default=_listed))
+        return msgspec.json.decode(_ENCODER.encode(value))
     except (TypeError, ValueError, RecursionError, msgspec.DecodeError) as error:
         raise BadInput(source, "", f"a value is not JSON: {error}") from None
 
@@ -214,6 +216,9 @@ def _listed(value: Any) -> list[Any]:
     if not isinstance(value, range | set | frozenset):
         raise TypeError(f"{value!r:.60}")
     return list(value) if isinstance(value, range) else sorted(value, key=repr)
+
+
+_ENCODER = json.JSONEncoder(allow_nan=False, default=_listed)
 
 
 def _is_element(value: Any) -> bool:

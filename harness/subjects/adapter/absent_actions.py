@@ -34,4 +34,4 @@ def absent_actions(adapter: Path, *, is_asyncio: bool) -> set[str]:
 
 @lru_cache(maxsize=16)
 def _mentioned_in(module: ast.Module) -> frozenset[str]:
-    return frozenset(mentioned(module))
+    return mentioned(module)

@@ -7,7 +7,8 @@ confirms the hooks that a plan depends on.
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -24,6 +25,7 @@ from harness.subjects.adapter.source import (
     statements_of,
 )
 
+Assignment = ast.Assign | ast.AnnAssign
 MAKE_ATTRIBUTES = frozenset({"__getattr__", "__getattribute__", "__new__", "__dict__", "setattr", "vars"})
 
 
@@ -117,7 +119,8 @@ def _shows_all_methods(lineage: Lineage) -> bool:
     return lineage.is_complete and all(MAKE_ATTRIBUTES.isdisjoint(mentioned(node)) for _, node in lineage.classes)
 
 
-def mentioned(scope: ast.AST) -> set[str]:
+@lru_cache(maxsize=64)
+def mentioned(scope: ast.AST) -> frozenset[str]:
     """Return all names that a module or a class defines or uses."""
     names = set()
     for node in ast.walk(scope):
@@ -127,29 +130,40 @@ def mentioned(scope: ast.AST) -> set[str]:
             names.add(node.id)
         elif isinstance(node, ast.Attribute):
             names.add(node.attr)
-    return names
+    return frozenset(names)
 
 
 def _takes_one_argument(project: Project, lineage: Lineage, name: str) -> bool | None:
     """Return None if no class of the lineage has the attribute."""
     for file, owner in lineage.classes:
-        later = _assigned_to(statements_of(module_of(file)), owner.name, name)
+        later = _assigned_to(_own_assignments(module_of(file)), owner.name, name)
         if members := later or bindings(owner, name):
             return _is_unary_method(project, file, owner, members[-1])
-        in_methods = _assigned_to(ast.walk(owner), "self", name)
+        in_methods = _assigned_to(_all_assignments(owner), "self", name)
         if in_methods:
             return not all(isinstance(assigned_value(statement), ast.Constant) for statement in in_methods)
     return None
 
 
-def _assigned_to(nodes: Iterator[ast.AST], owner: str, name: str) -> list[ast.stmt]:
+@lru_cache(maxsize=32)
+def _own_assignments(module: ast.Module) -> tuple[Assignment, ...]:
+    """Return the assignments of a module, without those in its functions and classes."""
+    return tuple(node for node in statements_of(module) if isinstance(node, Assignment))
+
+
+@lru_cache(maxsize=64)
+def _all_assignments(owner: ast.ClassDef) -> tuple[Assignment, ...]:
+    """Return the assignments of a class, with those in its methods."""
+    return tuple(node for node in ast.walk(owner) if isinstance(node, Assignment))
+
+
+def _assigned_to(assignments: Iterable[Assignment], owner: str, name: str) -> list[ast.stmt]:
     """Return the assignments such as `Client.sign = ...` or `self.sign = ...`."""
     found: list[ast.stmt] = []
-    for node in nodes:
-        if isinstance(node, ast.Assign | ast.AnnAssign):
-            targets = node.targets if isinstance(node, ast.Assign) else [node.target]
-            if [owner, name] in map(dotted_name, targets):
-                found.append(node)
+    for node in assignments:
+        targets = node.targets if isinstance(node, ast.Assign) else [node.target]
+        if [owner, name] in map(dotted_name, targets):
+            found.append(node)
     return found
 
 
