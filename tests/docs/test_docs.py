@@ -159,16 +159,20 @@ def test_the_campaigns_cover_the_sizes_and_the_faults():
     assert fates == {"keep", "lose-unsynced", "torn", "wipe", "bit-flip", "truncated", "lost-file"}
 
 
+@pytest.fixture(scope="module")
+def bundled_campaigns():
+    return {name: read_campaign(path) for name, path in bundled().items()}
+
+
 @pytest.mark.parametrize("strategy", STRATEGIES)
-def test_every_strategy_is_told_by_f_liars_in_some_campaign(strategy):
+def test_every_strategy_is_told_by_f_liars_in_some_campaign(strategy, bundled_campaigns):
     """With f above 1, so that as many is more than one; those that need another's help do it with that other's."""
     seats = {}
-    for path in bundled().values():
-        campaign = read_campaign(path)
+    for name, campaign in bundled_campaigns.items():
         for fault in campaign.faults:
             if isinstance(fault, ByzantineSpec) and campaign.cluster.nodes > 4:
                 named = (fault.strategy,) if isinstance(fault.strategy, str) else fault.strategy
-                of = seats.setdefault(path.stem, [(campaign.cluster.nodes - 1) // 3, set(), set()])
+                of = seats.setdefault(name, [(campaign.cluster.nodes - 1) // 3, set(), set()])
                 of[1].update(fault.nodes)
                 of[2].update([(one, len(fault.nodes)) for one in named])
     alone = [name for name, (f, _, told) in seats.items() if (strategy, f) in told]

@@ -19,6 +19,7 @@ from tests.harness.namespaces.servers_here import needs_namespaces
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
+PARSER = build_parser()
 WRITTEN_BY_INIT = ("my-campaign", "maelstrom-test")
 LEAST = {"name": "a", "shows": "b", "workloads": [{"type": "gset"}]}
 MYSETS = """
@@ -73,7 +74,7 @@ def test_commands_have_options_campaigns_and_files_that_exist(page):
     not_bundled = {*WRITTEN_BY_INIT, *re.findall(r"^# campaigns/(.*)\.toml$", text, re.M)}
     for line in re.findall(r"^(?:\$ |sudo )?(?:\./)?knhk (.*)", text, re.M):
         words = shlex.split(re.sub(r" [>|] .*", "", line), comments=True)
-        options = build_parser().parse_args(words)
+        options = PARSER.parse_args(words)
         assert all((ROOT / word).exists() for word in words if word.startswith("docs/")), line
         named = [*getattr(options, "campaigns", []), *filter(None, [getattr(options, "campaign", None)])]
         for campaign in (name for name in named if name.name not in not_bundled and not name.suffix):

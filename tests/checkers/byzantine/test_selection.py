@@ -1,5 +1,6 @@
 """selection: planted rounds that must be found, and the nearest rounds that are right."""
 
+from functools import cache
 from random import Random
 
 import msgspec
@@ -25,6 +26,7 @@ SECOND = 1_000_000_000
 K = 3
 
 
+@cache
 def agent(number: int) -> str:
     return f"{number:02x}" * 32
 
@@ -315,6 +317,16 @@ def test_one_telling_is_too_little_to_say_that_most_rounds_were_short():
     assert judge(header(faults=["cut"]), [cut, *early, lift, lifted, starved, late])[0] == "valid"
 
 
+@cache
+def one_telling_a_second(picks):
+    events = [
+        msgspec.structs.replace(event, t=number * SECOND, monotonic=number * SECOND)
+        for node in range(NODES)
+        for number, event in enumerate(tellings(node, hollow(picks) if node == 0 else uniform(node)), start=1)
+    ]
+    return tuple(sorted(events, key=lambda event: event.t))
+
+
 @pytest.mark.parametrize("picks", [0, 1])
 @pytest.mark.parametrize(
     ("end_ms", "excused"),
@@ -323,12 +335,7 @@ def test_one_telling_is_too_little_to_say_that_most_rounds_were_short():
 @pytest.mark.parametrize("heard", ["before", "in between", "afterwards"])
 def test_a_machine_that_starved_is_an_excuse_for_the_rounds_of_that_time_alone(picks, end_ms, excused, heard):
     """Tellings come each second, of which the second is hollow; what starved, for 200 ms, may be heard of any time."""
-    events = [
-        msgspec.structs.replace(event, t=number * SECOND, monotonic=number * SECOND)
-        for node in range(NODES)
-        for number, event in enumerate(tellings(node, hollow(picks) if node == 0 else uniform(node)), start=1)
-    ]
-    events.sort(key=lambda event: event.t)
+    events = list(one_telling_a_second(picks))
     starved = NodeEvent(node=3, name="starved", monotonic=0, wall=0, t=end_ms * 1_000_000, data={"for_ns": SECOND // 5})
     events.insert({"before": 0, "in between": NODES, "afterwards": len(events)}[heard], starved)
     made = header()

@@ -49,11 +49,14 @@ def test_a_lost_write_is_explained_before_the_cycle_that_follows_from_it(failed)
     assert lines.index("lost-write: cause") < lines.index("G-single: consequence")
 
 
-def test_one_event_is_shown_in_full_between_its_neighbours(failed, capsys):
-    assert main(["show", str(failed), "--event", "3"]) == 0
+def test_one_event_is_shown_in_full_between_its_neighbours(tmp_path, capsys):
+    assert main(["run", "baseline", "--store", str(tmp_path)]) == 0
+    run = tmp_path / "baseline" / "latest"
+    capsys.readouterr()
+    assert main(["show", str(run), "--event", "3"]) == 0
     said = capsys.readouterr().out
     assert said.splitlines()[1].startswith(">     3") and '"kind": ' in said
-    assert main(["show", str(failed), "--event", "10000000"]) == 64
+    assert main(["show", str(run), "--event", "10000000"]) == 64
     assert "no line of an event" in capsys.readouterr().err
 
 

@@ -13,7 +13,9 @@ from harness.plan.campaign import Cluster, Expect, Load, WorkloadSpec, read_camp
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
+from harness.run.records.header import contradiction
 from harness.support.errors import EXIT_BAD_INPUT, BadInput
+from tests.harness.run.test_header import stored_header
 
 TRIGGER = {"start": "trigger", "after": "send", "node": 0, "count": 1}
 
@@ -30,9 +32,10 @@ def read_again(plan, tmp_path):
 
 
 @pytest.mark.parametrize("name", bundled())
-def test_every_plan_that_is_compiled_can_be_replayed(name, tmp_path):
+def test_every_plan_that_is_compiled_can_be_replayed_and_agrees_with_its_header(name, tmp_path):
     plan = compiled(name)
     assert read_again(plan, tmp_path) == plan
+    assert contradiction(stored_header(plan)) is None
 
 
 def test_so_can_that_of_a_node_alone(tmp_path):
@@ -250,9 +253,14 @@ BAD = [
 ]
 
 
+@pytest.fixture(scope="module")
+def stored_plan():
+    return encode_plan(compiled(faults=read_campaign(bundled()["halves"]).faults[:1]))
+
+
 @pytest.mark.parametrize(("place", "edit"), BAD, ids=[f"{number}-{place}" for number, (place, _) in enumerate(BAD)])
-def test_a_plan_that_was_edited_badly_is_one_line(place, edit, tmp_path, capsys):
-    plan = json.loads(encode_plan(compiled(faults=read_campaign(bundled()["halves"]).faults[:1])))
+def test_a_plan_that_was_edited_badly_is_one_line(place, edit, stored_plan, tmp_path, capsys):
+    plan = json.loads(stored_plan)
     plan["faults"] = plan["faults"][:1]
     edit(plan)
     path = tmp_path / "plan.json"

@@ -1,5 +1,6 @@
 """The header and the plan in it say the same, or the history is no evidence."""
 
+from functools import cache
 from types import SimpleNamespace
 
 import msgspec
@@ -16,16 +17,19 @@ from harness.run.records.header import OFFERS, contradiction, header_for
 from harness.subjects.subject import REFERENCE
 
 
-def header(of="equivocators", subject=REFERENCE, **changed):
+@cache
+def plan_of(campaign):
+    return compile_campaign(read_campaign(bundled()[campaign]), 3, source="test")
+
+
+def stored_header(plan, /, subject=REFERENCE, **changed):
     """As it is read again from a history."""
-    plan = compile_campaign(read_campaign(bundled()[of]), 3, source="test")
     made = header_for(plan, SimulatorBackend(plan), (), msgspec.to_builtins(plan), subject)
     return msgspec.json.decode(msgspec.json.encode(msgspec.structs.replace(made, **changed)), type=Header)
 
 
-@pytest.mark.parametrize("campaign", bundled())
-def test_a_header_agrees_with_the_plan_in_it(campaign):
-    assert contradiction(header(campaign)) is None
+def header(of="equivocators", subject=REFERENCE, **changed):
+    return stored_header(plan_of(of), subject, **changed)
 
 
 def test_what_a_subject_does_not_offer_may_be_left_out():

@@ -164,25 +164,15 @@ def test_operations_give_one_state_in_any_order_also_if_they_are_forged(name, da
 @pytest.mark.smoke
 @every_type
 @given(data=st.data())
-def test_an_operation_only_grows_the_state(name, data):
-    state = TYPES[name]()
-    for operation in data.draw(OPERATIONS[name]):
-        before = copy_of(state)
-        state.apply(operation.action, operation.value, stamped(operation.dot))
-        assert before.join(state) == state
-
-
-@pytest.mark.smoke
-@every_type
-@given(data=st.data())
-def test_the_state_after_an_operation_is_the_join_with_its_delta(name, data):
+def test_an_operation_only_grows_the_state_by_the_join_with_its_delta(name, data):
     applied = TYPES[name]()
     for operation in data.draw(OPERATIONS[name]):
         delta = delta_of(name, operation)
         joined = applied.join(delta)
-        absorbed = copy_of(applied)
+        before, absorbed = copy_of(applied), copy_of(applied)
         absorbed.absorb(delta)
         applied.apply(operation.action, operation.value, stamped(operation.dot))
+        assert before.join(applied) == applied
         assert applied == joined == absorbed
         assert applied.value() == joined.value() == absorbed.value()
 

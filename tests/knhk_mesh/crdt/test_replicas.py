@@ -5,6 +5,7 @@ the replica must show the value that a model gives.  The model has no dots, cloc
 requests each replica knew at each write, and `checkers.types` says what they mean.
 """
 
+from functools import cache
 from random import Random
 
 import pytest
@@ -179,13 +180,22 @@ def steps_of(requests, *, skews=(0,), replicas=NODES):
 SKEWS = (0, 0, 3 * SECOND, -3 * SECOND, 10 * YEAR, -START_NS)
 
 
+@cache
+def any_steps(type):
+    """A strategy is built once, because Hypothesis validates each new one."""
+    return steps_of(REQUESTS[type], skews=(0,) if type == "lwwregister" else SKEWS)
+
+
+@cache
+def register_steps(type, skews):
+    return steps_of(REGISTER_WRITES[type], skews=skews)
+
+
 @pytest.mark.smoke
 @pytest.mark.parametrize("type", TYPES)
 @given(data=st.data())
 def test_a_replica_shows_what_the_requests_that_it_knows_mean(type, data):
-    skews = (0,) if type == "lwwregister" else SKEWS
-    requests = REQUESTS[type]
-    Cluster(type, has_twin=False).run(data.draw(steps_of(requests, skews=skews)))
+    Cluster(type, has_twin=False).run(data.draw(any_steps(type)))
 
 
 @pytest.mark.smoke
@@ -193,7 +203,7 @@ def test_a_replica_shows_what_the_requests_that_it_knows_mean(type, data):
 @pytest.mark.parametrize("type", REGISTER_WRITES)
 @given(data=st.data())
 def test_the_later_write_wins_and_no_clock_keeps_a_write_from_replacing_what_it_has_seen(type, skews, data):
-    Cluster(type, has_twin=False).run(data.draw(steps_of(REGISTER_WRITES[type], skews=skews)))
+    Cluster(type, has_twin=False).run(data.draw(register_steps(type, skews)))
 
 
 @pytest.mark.parametrize("type", ["ormap", *nightly(*(type for type in TYPES if type != "ormap"))])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from functools import cache
 from typing import Any, NamedTuple
 
 from knhk import Refused
@@ -300,9 +301,10 @@ MACHINES: dict[str, type] = {
 }
 
 
-def actions_of(type_name: str) -> list[str]:
+@cache
+def actions_of(type_name: str) -> tuple[str, ...]:
     machine = MACHINES[type_name]
-    return [name for name in dir(machine) if not name.startswith("_") and callable(getattr(machine, name))]
+    return tuple(name for name in dir(machine) if not name.startswith("_") and callable(getattr(machine, name)))
 
 
 class Objects:
