@@ -121,9 +121,28 @@ RUN_TESTS := $(VENV_PYTHON) -m pytest --dist loadscope --no-loadscope-reorder
 # Each worker first collects all tests, so a further worker pays only if the others often wait.
 ONE_WORKER_A_CORE := -n auto --maxprocesses 8
 
+# To rewrite all `assert` statements takes longer than to collect the tests. So the quick tests run without that, and
+# those that fail run again with it, which shows the compared values. CI wants the values of the first failure.
+QUICK_OPTIONS := --quiet --brief-reports $(if $(CI),,--assert=plain)
+EXPLAIN_FAILURES := echo; echo "Running the failed tests again, to show the values in their assertions."; \
+	$(VENV_PYTHON) -m pytest --quiet --last-failed --last-failed-no-failures none; \
+	echo; echo "make test: some tests failed in the first run, which is listed above."
+
 # conftest.py says which tests are in which part. The quick ones need no Toxiproxy, whose build takes a minute.
+# pytest exits with 1 if a test has failed.
 test: $(INSTALLED)-test $(if $(ARGS),toxiproxy) ## run the quick tests, and one whole run of each kind of subject; or those that ARGS names
+ifdef ARGS
 	$(RUN_TESTS) $(ONE_WORKER_A_CORE) --part quick $(ARGS)
+else
+	@echo "Running the quick tests. This takes a few minutes."
+	@$(RUN_TESTS) $(ONE_WORKER_A_CORE) --part quick $(QUICK_OPTIONS) \
+		|| { status=$$?; if [ $$status = 1 ] && [ -z "$(CI)" ]; then $(EXPLAIN_FAILURES); fi; exit $$status; }
+	@echo
+	@echo "The quick tests have passed. What to try next:"
+	@echo "  make campaign         fault campaigns against the reference mesh"
+	@echo "  ./knhk init FOLDER    the files that connect your own system"
+	@echo "  make test-all         also the slow tests, and those with processes and containers"
+endif
 
 test-all: $(INSTALLED)-test toxiproxy ## run all tests, also the slow ones and those with processes and containers
 	$(RUN_TESTS) -n 5 $(ARGS)

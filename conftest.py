@@ -31,6 +31,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     meaning = "run only this part of the tests; no effect beside a path, -k, -m or --lf"
     parser.addoption("--part", action="append", choices=PARTS, help=meaning)
     parser.addoption("--record-slow", action="store_true", help="write which of these tests are slow to tests/slow.txt")
+    parser.addoption("--brief-reports", action="store_true", help="with -n: report only the call of a test that passes")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -1,14 +1,12 @@
-"""How hard the property tests look: one of three Hypothesis profiles, chosen by the environment.
+"""The settings and fixtures that all tests share.
 
-`HYPOTHESIS_PROFILE` names one; without it, `CI=true` means `ci`, and anything else `default`.
-pytest's own `--hypothesis-profile` outranks both.
+One of three Hypothesis profiles says how many examples a property tries.  `HYPOTHESIS_PROFILE` names the profile.
+Without it, `CI=true` means `ci`, and anything else means `default`.  pytest's `--hypothesis-profile` overrides both.
 
-No profile has a deadline or a check of speed: on a shared machine such a limit measures the
-neighbours. A test leaves `max_examples` to the profile; one that sets its own is out of the
-nightly run's reach.
+No profile has a deadline or a check of speed, because on a shared machine such a limit measures the other programs.
+A test leaves `max_examples` to the profile.  Otherwise the nightly run could not try more examples.
 """
 
-import fcntl
 import gc
 import multiprocessing
 import os
@@ -54,23 +52,13 @@ def chosen_profile(*, environment: Mapping[str, str]) -> str:
 def pytest_configure(config: pytest.Config) -> None:
     """Load the profile before any test module, and so any property, is imported."""
     config.pluginmanager.register(Timing(config))
+    config.pluginmanager.import_plugin("tests.overhead")
     if sys.platform != "linux":
         config.pluginmanager.import_plugin("tests.without_linux")
     settings.load_profile(chosen_profile(environment=os.environ))
     # Only a forked worker has the patches of a test.  macOS and Python 3.14 have other defaults.
     multiprocessing.set_start_method("fork", force=True)
-    gc.set_threshold(20_000)
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy's threads spin at the start of each process
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_make_collect_report(collector: pytest.Collector):
-    """Workers import a file one after the other.  So the first compiles it, and the others find it in the cache."""
-    if not (isinstance(collector, pytest.Module) and hasattr(collector.config, "workerinput")):
-        return (yield)
-    with collector.path.open("rb") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        return (yield)
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -82,46 +70,42 @@ def pytest_runtest_makereport(item: pytest.Item):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _frozen_heap() -> None:
-    """The garbage collector would otherwise walk all tests and modules again and again: a tenth of the time."""
+def _isolated_file(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Prepare the process for the tests of one file, and afterwards undo their imports.
+
+    This is one fixture and not several, because pytest looks up each autouse fixture again for each test.
+    """
+    # The garbage collector would otherwise walk all tests and modules again and again: a tenth of the time.
     gc.collect(1)
     gc.freeze()
+    import_path, modules = list(sys.path), set(sys.modules)
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        # On a busy machine any run may be slow enough for a line of progress, and many tests compare stderr.
+        monkeypatch.setattr("harness.support.activity.FIRST_LINE_S", float("inf"))
+        yield
+    # The directory of each subject stays on `sys.path`, and each later run would search all of them several times.
+    sys.path[:] = import_path
+    _unload_modules(sys.modules.keys() - modules, folder=tmp_path_factory.getbasetemp())
 
 
-@pytest.fixture(scope="module", autouse=True)
-def _restored_import_path() -> Iterator[None]:
-    """The directory of each subject stays on `sys.path`, and each later run would search all of them several times."""
-    before = list(sys.path)
-    yield
-    sys.path[:] = before
-
-
-@pytest.fixture(scope="module", autouse=True)
-def _forgotten_subjects(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """Forget the modules that a file's tests wrote.  Another file may use their names, and would be refused."""
-    before = set(sys.modules)
-    yield
-    temporary = str(tmp_path_factory.getbasetemp())
-    for name in sys.modules.keys() - before:
+def _unload_modules(names: set[str], *, folder: Path) -> None:
+    """Unload the modules that tests wrote into `folder`.  Another file may use their names, and would be refused."""
+    for name in names:
         file = getattr(sys.modules[name], "__dict__", {}).get("__file__")
-        if isinstance(file, str) and file.startswith(temporary):
+        if isinstance(file, str) and file.startswith(str(folder)):
             del sys.modules[name]
 
 
-@pytest.fixture(autouse=True, scope="session")
-def _no_lines_of_progress() -> Iterator[None]:
-    """On a busy machine any run may be slow enough for such a line, and many tests compare stderr."""
-    with pytest.MonkeyPatch.context() as monkeypatch:
-        monkeypatch.setattr("harness.support.activity.FIRST_LINE_S", float("inf"))
-        yield
-
-
-@pytest.fixture(autouse=True)
-def _patient_start(request: pytest.FixtureRequest) -> None:
+@pytest.fixture
+def _patient_start(monkeypatch: pytest.MonkeyPatch) -> None:
     """On a busy machine, a node in a container may need longer to start than the harness allows."""
-    if request.node.get_closest_marker("containers"):
-        monkeypatch = request.getfixturevalue("monkeypatch")
-        monkeypatch.setattr("harness.backends.real.readiness.READY_TIMEOUT_S", PATIENCE_S)
+    monkeypatch.setattr("harness.backends.real.readiness.READY_TIMEOUT_S", PATIENCE_S)
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Give `_patient_start` to each test with containers.  As an autouse fixture, it would slow down all tests."""
+    if item.get_closest_marker("containers"):
+        item.fixturenames = ["_patient_start", *item.fixturenames]  # the cases of a function share the old list
 
 
 @pytest.fixture

@@ -76,8 +76,8 @@ def in_file(*names):
 
 
 @pytest.mark.parametrize("workers", [[], ["-p", "xdist.plugin", "-n", "1"]])
-def test_a_new_slow_test_is_named_and_fails_nothing(run, workers):
-    named = run("--part", "quick", *workers).partition("new slow tests")[2]
+def test_recording_names_the_new_slow_tests(run, workers):
+    named = run("--record-slow", *workers).partition("new slow tests")[2]
     assert [line.strip() for line in named.splitlines() if "::" in line] == [
         "16.0 s  tests/test_it.py::test_a_search",
         "6.0 s  tests/test_it.py::test_many_slow_cases",
@@ -85,10 +85,10 @@ def test_a_new_slow_test_is_named_and_fails_nothing(run, workers):
 
 
 def test_recorded_tests_leave_the_quick_ones(run, tmp_path):
+    assert "slow" not in run("--part", "quick")  # a user gets no advice for maintainers
     run("--record-slow")
     assert read_list(tmp_path / LIST) == in_file("a_search", "many_slow_cases")
-    quick = run("--part", "quick")
-    assert "102 passed" in quick and "new slow tests" not in quick
+    assert "102 passed" in run("--part", "quick")
     assert "21 passed" in run("--part", "slow")
 
 

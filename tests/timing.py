@@ -3,11 +3,10 @@
 tests/slow.txt lists the test functions whose cases take more than SLOW_S on average.  Their tests get the mark `slow`,
 so `make test` leaves them out.  `--record-slow` renews the list for the tests that ran.
 
-A test that is slow and not listed is named at the end of the output.  It fails nothing, because its time also depends
-on the machine.  Tests with real nodes or with the mark `smoke` are not timed: their part does not depend on their time.
+That option also names the functions that it has added to the list.  Without it, a slow test gets no comment.  Tests
+with real nodes or with the mark `smoke` are not timed: their part does not depend on their time.
 """
 
-import os
 from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,9 +16,6 @@ import pytest
 LIST = "tests/slow.txt"
 HEADING = "# Tests that are too slow for `make test`. `make test-times` writes this file; see tests/timing.py."
 SLOW_S = 0.05
-NOTICED_S = 2.0
-"""A function is named if its cases together exceed twice SLOW_S by this time.  Less could be a first import, or a
-slower machine."""
 NAMED_MAX = 10
 
 
@@ -29,10 +25,6 @@ class Measured:
 
     cases: int = 0
     seconds: float = 0.0
-
-    @property
-    def excess_s(self) -> float:
-        return self.seconds - self.cases * 2 * SLOW_S
 
     def is_slow(self, *, was_slow: bool) -> bool:
         """A listed test must become twice as fast, or each measurement would move the tests near the limit."""
@@ -73,13 +65,13 @@ class Timing:
             self.not_passed.add(function)
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        workers = self.config.getoption("numprocesses", None) or 1
         if self.config.getoption("record_slow", False):
-            terminalreporter.line(f"{LIST} lists {self._record()} test functions")
-        elif workers <= os.cpu_count():  # with more workers, a test's time is mostly that of the others
-            self._name_new_ones(terminalreporter)
+            slow = self._record()
+            self._show_new(slow - self.listed, terminalreporter)
+            terminalreporter.line(f"{LIST} lists {len(slow)} test functions")
 
-    def _record(self) -> int:
+    def _record(self) -> set[str]:
+        """Write the list, and return its functions."""
         slow = {function for function in self.listed if self._exists(function)}
         for function, measured in self.measured.items():
             if measured.is_slow(was_slow=function in self.listed):
@@ -87,22 +79,20 @@ class Timing:
             elif function not in self.not_passed:  # a test that failed or was skipped did only part of its work
                 slow.discard(function)
         (self.config.rootpath / LIST).write_text("\n".join([HEADING, *sorted(slow), ""]))
-        return len(slow)
+        return slow
 
     def _exists(self, function: str) -> bool:
         file, name, *_ = function.split("::")
         path = self.config.rootpath / file
         return path.is_file() and name in path.read_text()
 
-    def _name_new_ones(self, terminal: pytest.TerminalReporter) -> None:
-        unlisted = self.measured.keys() - self.listed
-        new = [function for function in unlisted if self.measured[function].excess_s > NOTICED_S]
-        if not new:
+    def _show_new(self, functions: set[str], terminal: pytest.TerminalReporter) -> None:
+        if not functions:
             return
-        new.sort(key=lambda function: self.measured[function].seconds, reverse=True)
+        new = sorted(functions, key=lambda function: self.measured[function].seconds, reverse=True)
         terminal.section("new slow tests")
         for function in new[:NAMED_MAX]:
             terminal.line(f"{self.measured[function].seconds:5.1f} s  {function}")
         if len(new) > NAMED_MAX:
             terminal.line(f"and {len(new) - NAMED_MAX} more")
-        terminal.line(f"Make them faster, or move them out of `make test`: make test-times ARGS=FILE renews {LIST}.")
+        terminal.line("`make test` now leaves these out. If you can, make them faster instead.")

@@ -12,6 +12,7 @@ from harness.backends.real.node_states import NodeStates
 @pytest.mark.parametrize("step", ["is_empty", "restart"])
 def test_the_kill_is_proven_at_each_step_of_the_restart(step):
     hosts = AsyncMock(ended=Mock(return_value=None), life=Mock(side_effect=["old", "new"]), is_empty=Mock())
+    hosts.note_start = Mock()
     hosts.machines = hosts
     hosts.control.status.side_effect = NoAnswer("dead")
     states = NodeStates(hosts, before_kill=AsyncMock(), before_restart=Mock())
