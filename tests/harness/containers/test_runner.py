@@ -16,7 +16,7 @@ from harness.backends.containers.runner.need import needs_runner
 from harness.backends.containers.runner.record import Record, tidy_files
 from harness.backends.docker.engine import connect
 from harness.backends.docker.leftovers import RUNNER
-from harness.cli.in_runner import where_of, written_by
+from harness.cli.in_runner import entry_target, written_by
 from harness.cli.parser import build_parser, main
 from harness.support.errors import BadInput
 from tests.further_cases import nightly
@@ -135,7 +135,7 @@ def test_a_command_gets_the_runner_for_containers_alone(tmp_path, monkeypatch, c
     monkeypatch.setattr(engines, "why_no_runner", lambda: None)
     subject = a_server(tmp_path, toml='image = "x"')
     options = build_parser().parse_args([*command.split(), "--subject", str(subject.file)])
-    where = where_of(options)
+    where = entry_target(options)
     for user in (0, USER):
         monkeypatch.setattr(os, "geteuid", lambda user=user: user)
         assert needs_runner(where.backend, where.subject) == (needed and user == USER)
