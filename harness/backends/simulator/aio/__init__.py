@@ -11,6 +11,7 @@ Within a run, read from the top down:
     host.py       a machine, which outlives its processes
     node.py       one life of a node: a process from its start to its end.  It runs in steps
     running.py    which life runs now.  Each patched function asks this
+    audit_hook.py tells of the calls that need no patch, because Python announces them
     event_loop.py, wakeups.py, threads.py, modules.py    the parts of a life.  waits.py tells what they wait for
     net/, disk/   its sockets and files, on `..tcpip` and `..undo_logs`
 

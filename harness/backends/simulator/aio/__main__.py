@@ -8,6 +8,10 @@ answers each message that has descriptors.  For a run, it says whether the run g
 from __future__ import annotations
 
 import gc
+
+if __name__ == "__main__":
+    gc.disable()  # the imports make next to no garbage, and collections would take a fifth of their time
+
 import os
 import shutil
 import signal
@@ -24,6 +28,7 @@ from pathlib import Path
 
 from harness.backends.simulator.aio import (
     ambient,
+    audit_hook,
     code_coverage,
     fence,
     import_effects,
@@ -118,10 +123,12 @@ def install_patches(plan: Plan, subject: Subject, root: Path, spares: Spares) ->
     c_ares.install()
     for part in (processes, procfs, native_waits, databases):  # last, since `undo_corrections` removes later patches
         part.install()
+    audit_hook.install()
 
 
 def main(root: Path, runs: dict[int, Path]) -> None:
     """Be the process of one subject.  `runs` gets the directory of each run by its pid, until the run has ended."""
+    gc.enable()
     harness = socket.socket(fileno=os.dup(0))
     sys.path[:], subject, plan, coverage = Connection(os.dup(0)).recv()
     if coverage is not None:

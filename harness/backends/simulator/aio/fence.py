@@ -14,7 +14,7 @@ from pathlib import Path
 from types import FrameType
 from typing import NoReturn
 
-from harness.backends.simulator.aio import running
+from harness.backends.simulator.aio import audit_hook, running
 from harness.support.frames import is_installed, is_theirs
 from harness.support.system import local_backend
 
@@ -73,7 +73,7 @@ def note_waker() -> None:
 
 def install() -> None:
     def audit(event: str, _: object) -> None:
-        if event in _EVENTS and running.node is not None:
+        if running.node is not None:
             refuse(_EVENTS[event])
 
-    sys.addaudithook(audit)
+    audit_hook.listen(_EVENTS, audit)

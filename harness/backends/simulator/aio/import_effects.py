@@ -30,7 +30,7 @@ from random import Random
 from traceback import walk_stack
 from typing import Any, NamedTuple
 
-from harness.backends.simulator.aio import running
+from harness.backends.simulator.aio import audit_hook, running
 from harness.backends.simulator.aio.disk import file_fence
 from harness.backends.simulator.aio.hashes import numbered_apart
 
@@ -211,10 +211,10 @@ def install(root: Path) -> None:
     _changing_places = (str(root), "/dev/random", "/dev/urandom", "/proc/")
 
     def audit(event: str, arguments: tuple[Any, ...]) -> None:
-        if _watched and event in PATH_EVENTS:
+        if _watched:
             _note_path(arguments[0])
 
-    sys.addaudithook(audit)
+    audit_hook.listen(PATH_EVENTS, audit)
     for name in ("stat", "lstat", "access"):  # these have no audit event
         real = getattr(os, name)
         noting = _noting_path(real)

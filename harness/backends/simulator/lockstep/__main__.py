@@ -11,6 +11,10 @@ killed.  So the clean-up does not depend on the run, which may be waiting for a 
 from __future__ import annotations
 
 import gc
+
+if __name__ == "__main__":
+    gc.disable()  # the imports make next to no garbage, and collections would take a fifth of their time
+
 import os
 import select
 import signal
@@ -48,6 +52,7 @@ def main() -> None:
             with suppress(ImportError):  # the run gets the harness's `sys.path`, and imports it then
                 import_module(name)
         gc.freeze()  # a collection in the fork would copy each page that it touches
+        gc.enable()
         for descriptor in descriptors:
             os.set_inheritable(descriptor, False)
         pid = os.fork()

@@ -11,12 +11,14 @@ from __future__ import annotations
 
 import gc
 import os
+import posix  # has the functions of `os` without the patches
+import stat
 import sys
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 from urllib.parse import unquote, urlsplit
 
-from harness.backends.simulator.aio import fence, running, threads
+from harness.backends.simulator.aio import audit_hook, fence, running, threads
 from harness.backends.simulator.aio.disk.handles import descriptors
 from harness.backends.simulator.aio.node import AsyncioNode, running_node
 from harness.backends.simulator.file_sites import site_name
@@ -86,7 +88,7 @@ def report_step(node: AsyncioNode, action: str, path: str, *, before: bool = Fal
 
 
 def _follow(node: running.Life) -> None:
-    os.chdir(cast(AsyncioNode, node).host.disk.cwd)
+    posix.chdir(cast(AsyncioNode, node).host.disk.cwd)
 
 
 def enter_directory(node: AsyncioNode) -> None:
@@ -104,15 +106,36 @@ def locate(node: AsyncioNode, path: Any, dir_fd: int | None = None, *, follow: b
     base = node.host.disk.cwd
     if dir_fd is not None and dir_fd >= 0:
         base = descriptors[dir_fd].path if dir_fd in descriptors else f"/dev/fd/{dir_fd}"
-    whole = Path(base, name)
-    if follow:
-        found = os.path.realpath(whole)
+    joined = name if name.startswith("/") else f"{base}/{name}"
+    if is_below(joined, node.host.disk.root) and _is_resolved(joined):
+        found = joined
+    elif follow:
+        found = os.path.realpath(Path(base, name))
     else:
+        whole = Path(base, name)
         directory = os.path.realpath(whole.parent)
         found = os.path.normpath(f"{directory}/{whole.name}")
     if not name.startswith("/") or is_below(found, node.host.disk.root):
         enter_directory(node)
     return found
+
+
+def _is_resolved(path: str) -> bool:
+    """Return whether this absolute path is in normal form and has no symbolic link, so that `realpath` would keep it.
+
+    Most paths are.  `realpath` is several times slower, because each of its calls of `lstat` passes the patches.
+    """
+    prefix = ""
+    for part in path.split("/")[1:]:
+        if part in ("", ".", ".."):
+            return False
+        prefix = f"{prefix}/{part}"
+        try:
+            if stat.S_ISLNK(posix.lstat(prefix).st_mode):
+                return False
+        except OSError:  # `realpath` keeps a name that does not exist
+            continue
+    return True
 
 
 def is_below(path: str, directory: Path) -> bool:
@@ -168,13 +191,12 @@ def _connect(node: AsyncioNode, name: str) -> None:
 
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
-    if event not in _EVENTS:
-        return
     node = running_node()
     if node is None and not collecting:  # the simulator's own call
         return
     if event in _CHANGES:
-        caches_code = sys._getframe(1).f_code.co_filename.startswith("<frozen importlib")
+        caller = sys._getframe(2)  # the frame between is that of `audit_hook`
+        caches_code = caller.f_code.co_filename.startswith("<frozen importlib")
         if caches_code:
             return
         if event != "open" or arguments[2] & WRITING:
@@ -214,4 +236,4 @@ def install() -> None:
 
     sys.unraisablehook = report_unless_gone
     gc.callbacks.append(note)
-    sys.addaudithook(_audit)
+    audit_hook.listen(_EVENTS, _audit)
