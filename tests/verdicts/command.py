@@ -12,7 +12,9 @@ from fnmatch import fnmatchcase
 from functools import partial
 from multiprocessing import get_context
 from pathlib import Path
+from unittest.mock import patch
 
+from harness.shrink import smallest
 from verdicts.cell import Cell
 from verdicts.commits.command import play_sequences
 from verdicts.expectations import expectation_of
@@ -28,6 +30,7 @@ def build_parser() -> argparse.ArgumentParser:
     parser.add_argument("--seed", type=int, help="draw the cells, in place of those in cells.txt")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="cells at once")
     parser.add_argument("--patience", type=int, default=1, metavar="N", help="give each sweep N times as many runs")
+    parser.add_argument("--no-shrinking", action="store_true", help="do not shrink failures; no score depends on that")
     parser.add_argument("--results", type=Path, metavar="FILE", help="keep JSON lines there, and skip the cells it has")
     parser.add_argument("--list", action="store_true", help="only print the cells, with their right results")
     parser.add_argument("--write", type=Path, metavar="FOLDER", help="only write one cell there, as a project")
@@ -119,4 +122,6 @@ def main(arguments: list[str]) -> int:
         write_project(cells[0], options.write, {})
         print(f"cd {options.write} && knhk sweep --runs 300 --until-caught")
         return 0
+    if options.no_shrinking:
+        patch.object(smallest, "_shrink_in_simulator", lambda *_: None).start()  # the forked workers inherit this
     return report(run(cells, options))

@@ -100,6 +100,7 @@ def test_each_known_cell_has_a_reason():
         assert known.keys() == {"wrong", "cells", "reason"}
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_sweep_catches_a_dropped_write_and_passes_the_same_system_without_the_defect():
     dropping = score(Cell("single", "gcounter", defect=Defect("drop", "few", "start")))
     assert (dropping.colour, dropping.wrong, dropping.struck) == ("red", "", 1)
