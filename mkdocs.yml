@@ -60,6 +60,7 @@ nav:
           - guides/own-mesh.md
           - guides/test-commands.md
       - Daily use:
+          - guides/types.md
           - guides/sweeps.md
           - guides/claims.md
           - guides/shrinking.md

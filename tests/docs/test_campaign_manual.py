@@ -21,7 +21,7 @@ FIELDS = [
     for page, heading in [
         (MANUAL, "## Fields"),
         (MESH, "## Keys of a campaign"),
-        (TRANSACTIONS, "## As a workload"),
+        (TRANSACTIONS, "## Choose the workload"),
     ]
 ]
 LEAST = parse_campaign(b'name = "a"\nshows = "b"\n[[workloads]]\ntype = "orset"', source="least")
