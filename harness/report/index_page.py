@@ -196,7 +196,7 @@ def _tally(one: Tally) -> list[str]:
         "failed": failed,
         "unknown": one.unknown,
         "accepted": one.accepted,
-        "repeated": one.retried,
+        "retried": one.retried,
         "passed": one.passed,
     }
     words = ", ".join(f"{runs} {outcome}" for outcome, runs in counts.items() if runs)
