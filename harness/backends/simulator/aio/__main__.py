@@ -191,6 +191,8 @@ def fork_subjects() -> None:
             harness.send(b"f")
             for name in request.decode().split():
                 import_module(name)
+            for search in (thread_calls.LOCK_SEARCH, descriptor_calls.MAKER_SEARCH):
+                search.rule_out_modules()
             gc.freeze()
             pid = os.fork()
             is_child = pid == 0

@@ -28,6 +28,7 @@ from typing import Any
 from harness.backends.simulator.aio import fence, locks, running, threads
 from harness.backends.simulator.aio.event_loop import ThreadLoop
 from harness.backends.simulator.aio.hashes import number_instances
+from harness.backends.simulator.aio.module_search import ModuleSearch
 from harness.backends.simulator.aio.node import AsyncioNode, running_node
 from harness.backends.simulator.aio.patching import patch
 from harness.backends.simulator.aio.threads import MAIN, Strand, give_way, nanoseconds
@@ -37,6 +38,13 @@ PROCESSORS = 4
 """The size of a pool follows this number, so it must not be the real machine's."""
 _idents = count(1)
 _active: dict[int, threading.Thread] = vars(threading)["_active"]
+_SIMULATED_LOCKS: dict[object, type] = {
+    _thread.LockType: locks.Lock,
+    _thread.allocate_lock: locks.Lock,
+    type(threading.RLock()): locks.RLock,
+    queue.SimpleQueue: locks.SimpleQueue,
+}
+LOCK_SEARCH = ModuleSearch(_SIMULATED_LOCKS)
 
 
 def install() -> None:
@@ -77,19 +85,11 @@ def begin_run(root: Path, repeat: Callable[[], object]) -> None:
 def _replace_locks() -> None:
     """Also those of loaded modules: a native lock that a parked thread holds would stop all nodes."""
     vars(_bootstrap)["_thread"] = SimpleNamespace(**vars(_thread))  # native locks keep imports quick
-    stand_ins: dict[int, type] = {  # by id, because a module's variable may have no hash
-        id(_thread.LockType): locks.Lock,
-        id(_thread.allocate_lock): locks.Lock,
-        id(type(threading.RLock())): locks.RLock,
-        id(queue.SimpleQueue): locks.SimpleQueue,
-    }
-    for module in list(sys.modules.values()):
+    stand_ins = {id(native): simulated for native, simulated in _SIMULATED_LOCKS.items()}  # a variable may have no hash
+    for module in LOCK_SEARCH.candidates().values():
         if module is threads:  # it hands over the turns with native locks
             continue
         variables = getattr(module, "__dict__", {})
-        values = list(variables.values())
-        if stand_ins.keys().isdisjoint(map(id, [*values, *map(type, values)])):  # quick, and true for most modules
-            continue
         for name, value in list(variables.items()):
             if id(value) in stand_ins:  # a class or a factory
                 variables[name] = stand_ins[id(value)]

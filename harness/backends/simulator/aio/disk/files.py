@@ -12,8 +12,9 @@ keep a change of names.  So the disk loses power no earlier than the latest such
 from __future__ import annotations
 
 import os
+import posix  # has the functions of `os` without the patches
 import stat
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -135,7 +136,7 @@ class Files(Disk):
         return known is not None and known.modified == status.st_mtime_ns
 
     def _walk(self) -> list[tuple[Path, os.stat_result]]:
-        return [(path, path.lstat()) for path in sorted(self.root.rglob("*"))]
+        return list(_entries_below(self.root))
 
     def _files(self) -> list[tuple[Path, Unsynced]]:
         return [(path, self.unsynced(path, status)) for path, status in self._walk() if stat.S_ISREG(status.st_mode)]
@@ -270,3 +271,17 @@ class Files(Disk):
                 path.chmod(mode)
                 os.utime(path, ns=(modified, modified))
                 self.inodes[path.stat().st_ino] = Unsynced(modified)
+
+
+def _entries_below(directory: Path) -> Iterator[tuple[Path, os.stat_result]]:
+    """Yield each path below the directory with its status, in sorted order.  Symbolic links are not followed."""
+    try:
+        names = sorted(posix.listdir(directory))
+    except (FileNotFoundError, PermissionError):
+        return
+    for name in names:
+        path = directory / name
+        status = posix.lstat(path)
+        yield path, status
+        if stat.S_ISDIR(status.st_mode):
+            yield from _entries_below(path)

@@ -23,6 +23,7 @@ from typing import Any
 
 from harness.backends.simulator.aio import running
 from harness.backends.simulator.aio.fence import refuse
+from harness.backends.simulator.aio.module_search import ModuleSearch
 from harness.backends.simulator.aio.net.blocking import retry_until_ready, write_all
 from harness.backends.simulator.aio.net.buffered import buffered
 from harness.backends.simulator.aio.net.kqueue import Kqueue
@@ -281,6 +282,16 @@ def install() -> None:
         method.__defaults__ = (_by_number(method.__defaults__[0], simulated),)
 
 
+def _real_makers() -> list[object]:
+    """Return the functions and classes that `_replace_makers` replaces, as far as this system has them."""
+    places = [(owner, name) for owner, calls in _IN_A_NODE.items() for name in calls]
+    places += [(select, "epoll"), (select, "kqueue")]
+    return [getattr(owner, name) for owner, name in places if hasattr(owner, name)]
+
+
+MAKER_SEARCH = ModuleSearch(_real_makers())
+
+
 def _replace_makers() -> None:
     """Replace the calls of `_IN_A_NODE` wherever they are.  Loaded modules and selectors have bound the real ones."""
     stand_ins: dict[int, object] = {}
@@ -294,11 +305,9 @@ def _replace_makers() -> None:
         stand_ins[id(select.kqueue)] = Kqueue
 
     selector_classes = [value for value in vars(selectors).values() if isinstance(value, type)]
-    modules = [module for name, module in sys.modules.items() if name != "posix"]  # the simulator's way to real calls
+    candidates = MAKER_SEARCH.candidates()
+    modules = [module for name, module in candidates.items() if name != "posix"]  # the simulator's way to real calls
     for holder in (*selector_classes, *modules):
-        variables = getattr(holder, "__dict__", {})
-        if stand_ins.keys().isdisjoint(map(id, variables.values())):  # quick, and true for most modules
-            continue
-        for name, value in list(variables.items()):
+        for name, value in list(getattr(holder, "__dict__", {}).items()):
             if id(value) in stand_ins:
                 setattr(holder, name, stand_ins[id(value)])
