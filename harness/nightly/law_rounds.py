@@ -10,6 +10,7 @@ Hypothesis fixes a property's settings when its module is imported.
 
 from __future__ import annotations
 
+import gc
 import multiprocessing
 import os
 import random
@@ -55,6 +56,7 @@ class Round:
         say(f"{'shrinking' if self.shrink else 'round'}: {self.examples} examples, seed {self.seed}")
         arguments = [*self.paths, "-m", "hypothesis", "-q", "--tb=no", "-p", "no:cacheprovider", "--rootdir=."]
         arguments += [f"--hypothesis-seed={self.seed}", f"--basetemp={self.scratch / 'tmp'}"]
+        gc.freeze()  # pytest and Hypothesis collect garbage several times, and need not visit our modules
         process = multiprocessing.get_context("fork").Process(target=lambda: sys.exit(pytest.main(arguments, [self])))
         process.start()
         process.join()

@@ -10,7 +10,7 @@ from textwrap import indent
 
 from verdicts.commits.sequence import play
 
-LOADED_ONCE = ("harness.cli.search_commands", "harness.api.pytest_plugin")
+LOADED_ONCE = ("harness.cli.commands", "harness.cli.search_commands", "harness.api.pytest_plugin")
 
 
 def play_sequences(seeds: range, jobs: int) -> int:
