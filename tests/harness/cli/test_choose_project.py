@@ -95,6 +95,7 @@ def test_a_campaign_outside_the_projects_says_that_it_tests_the_mesh(capsys):
     assert "this is the reference mesh" in capsys.readouterr().err
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_known_bug_outside_its_project_is_not_tried_on_the_mesh(capsys):
     write_project("shop", is_correct=False)
     assert (main(["run", "calm"]), main(["keep"])) == (EXIT_INVALID, EXIT_VALID)

@@ -97,6 +97,7 @@ def test_a_campaign_may_expect_a_fork(tmp_path):
         run(class_file(tmp_path, "Forks", offers=[]), more=expect)
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_script_finds_a_fork(tmp_path):
     cluster = knhk.Cluster(4, subject=class_file(tmp_path, "Forks"), store=tmp_path / "store")
     with pytest.raises(AssertionError, match="fork"), cluster:

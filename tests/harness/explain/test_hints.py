@@ -123,6 +123,7 @@ def test_a_class_without_shared_state_gets_no_hint_and_replays_exactly(fails, ca
     assert "not deterministic" not in capsys.readouterr().out
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_replay_that_differs_says_what_makes_a_class_deterministic(fails, capsys):
     no_adds_and_random_blanks = "b'[]' + bytes(random.choices(b' \\t', k=64))"
     state = "json.dumps(sorted(self.adds, key=str)).encode()"

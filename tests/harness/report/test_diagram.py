@@ -79,6 +79,7 @@ def test_a_lost_element_is_shown_once(lost_write, capsys):
     assert "the same elements as lost-write" in text and not re.search(r"^ *lost[: ]", text, re.M)
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_show_takes_the_newest_failure(lost_write, monkeypatch, capsys, tmp_path):
     monkeypatch.chdir(lost_write.parents[2])
     assert main(["run", "baseline", "--subject", str(HASTY)]) == 0 and main(["show"]) == 0

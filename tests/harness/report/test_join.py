@@ -98,6 +98,7 @@ def test_a_shard_that_cannot_read_its_subject_does_not_pass_with_its_earlier_res
     assert code == EXIT_UNKNOWN and "missing shards: 2/2" in output
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_an_interrupted_shard_is_unknown_and_hides_no_failure(knhk, monkeypatch):
     shard(knhk, 1), shard(knhk, 2)
     record = read_record(Path("../jobs/2/searches/2-of-2.json"))

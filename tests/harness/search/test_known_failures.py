@@ -177,6 +177,7 @@ def test_a_red_sweep_explains_its_failure_and_not_an_unknown_run(project, withou
         assert "acknowledged" in failure.get("message") and "kill node 0" in failure.text
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_the_failure_of_another_subject_is_left_alone(project):
     project.fail("kill", "forgets")
     Path("other.toml").write_text(Path("subject.toml").read_text())
@@ -230,6 +231,7 @@ def test_a_failure_is_unknown_if_no_nearby_schedule_can_be_judged(project, monke
         assert "could be judged" in project.output
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_known_failure_without_a_turn_is_not_green(project, monkeypatch):
     project.keep("kill", "forgets")
     monkeypatch.setattr(known_failures, "OVERTIME_S", -60)
@@ -347,6 +349,7 @@ def test_a_stored_failure_stays_with_its_renamed_subject(project, renamed):
     assert project.knhk("replay", run) == EXIT_INVALID
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_damaged_file_of_the_corpus_is_refused_by_name(project):
     file = project.keep("kill", "forgets")
     project.build()

@@ -144,6 +144,7 @@ def test_a_module_that_is_elsewhere_is_not_taken(capsys, tmp_path, own):
     assert code == 64 and "give yours another name" in told
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_what_a_node_raises_is_its_crash(capsys, tmp_path, own):
     text = NODE.replace("return [Answer(request, 0)]", "return 1 / 0")
     code, told = run(capsys, tmp_path, tmp_path / "short.toml", own(text))
