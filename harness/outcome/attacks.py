@@ -52,7 +52,7 @@ def _attacks_of(planned: PlannedFault, result: Result) -> Iterator[str]:
             yield STRATEGY + strategy
         case Link() as link if link.byzantine:
             yield "altered or replayed frames"
-        case _ if liar_seats([planned]):
+        case _ if liar_seats([planned]):  # any other fault that makes a node forge and sign its messages
             yield SIGNED_LIES
 
 

@@ -15,9 +15,9 @@ Otherwise it is **unknown** if
     - no run counts, or the runs had faults and none took effect;
     - a rule of `harness.outcome.rules` left out more seeds of a campaign than its limit allows;
     - a campaign that the user named has no run that counts, or none in which a fault took effect;
-    - the search must test the subject's claims, and left one untested.  This excludes a claim that the backend cannot
-      test, a failover that is only implied, and a claim that is made by default.  It includes a word of `tolerates`,
-      even if the roles in the subject file forbid its fault.
+    - the search must test the subject's claims, and left one untested.  Three kinds of claims may stay untested: one
+      that the backend cannot test, a failover that the subject file only implies, and one that every subject makes by
+      default.  A fault that the subject file lists under `tolerates` must be tested, even if its roles forbid it.
 
 Otherwise it has **passed**.
 
@@ -25,7 +25,7 @@ A claim has **held** if no run broke it, and a valid run had the evidence that `
 Some claims need more:
     - The guarantee of a data type needs one success of each action that the valid runs sent.
     - A failover needs a run that took down the leader, or else one run for each node.
-    - Each of a claim's `needed_runs` must have passed, if it can run.
+    - If only one campaign tests a part of the claim (`needed_runs`), it must have passed, unless it cannot run.
     - A claim that a retry could break needs a valid run in which a connection reset or a lost reply took effect.  If
       neither can be injected, the claim holds without them, and its row says so.
 
@@ -33,8 +33,8 @@ A run that hits only accepted bugs fails nothing, and is evidence for no claim. 
 as broken, but does not change the result.  A seed that is left out or lost is no evidence either.  So it can add a
 reason against passing, and never removes one.
 
-A shard has only a part of the runs.  So it is judged only by what went wrong in it, and `knhk join` judges whether all
-shards together have tested enough.
+A *shard* is one of several machines that divide a search, and has only a part of the runs.  So it is judged only by
+what went wrong in it, and `knhk join` judges whether all shards together have tested enough.
 """
 
 from __future__ import annotations
@@ -226,7 +226,7 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
         return ClaimRow(name, "not claimed", 0, "the subject file has it in unclaimed", claim.says, counts=False)
     counts = not claim.optional
     evidence = ledger.evidence.get(name, ClaimEvidence())
-    if evidence.words:
+    if evidence.words:  # property tests have judged this claim, and not runs
         return ClaimRow(name, _state_of(evidence), 0, evidence.words, claim.says)
     if evidence.broken:
         detail = evidence.first_broken
@@ -243,7 +243,7 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
             return ClaimRow(name, "not tested", 0, missing, claim.says, counts)
         caveat = evidence.caveat or describe_attacks(evidence.attacks) or _caveat_on_resets(name, claim, ledger)
         return ClaimRow(name, "held", evidence.held, caveat, claim.says, counts)
-    if claim.later_runs:
+    if claim.later_runs:  # the claim is made by default, so a sweep tests it only if it has the time
         return ClaimRow(name, "not tested", 0, _why_default_is_untested(claim, ledger), claim.says, counts=False)
     return _untested_row(name, claim, evidence, ledger)
 
@@ -261,7 +261,7 @@ def _untested_row(name: str, claim: ExpectedClaim, evidence: ClaimEvidence, ledg
     elif waiting and ledger.ended_by_failure:
         detail = "the search ended at a failure"
     elif waiting:
-        detail = _why_waiting(waiting, ledger)
+        detail = _why_no_seed_finished(waiting, ledger)
     else:
         detail = _why_no_evidence(claim, possible)
     return ClaimRow(name, "not tested", 0, detail, claim.says, counts)
@@ -285,7 +285,7 @@ def _why_needed_runs_are_missing(claim: ExpectedClaim, ledger: Ledger) -> str:
     if not missing:
         return ""
     if waiting := [run for run, campaign in missing.items() if not campaign.has_finished_seed]:
-        return "the search ended at a failure" if ledger.ended_by_failure else _why_waiting(waiting, ledger)
+        return "the search ended at a failure" if ledger.ended_by_failure else _why_no_seed_finished(waiting, ledger)
     return _why_no_evidence(claim, missing)
 
 
@@ -351,7 +351,7 @@ def _common_obstacle(campaigns: dict[str, CampaignTally]) -> str:
     return obstacles[0] if obstacles and all(obstacles) else ""
 
 
-def _why_waiting(waiting: list[str], ledger: Ledger) -> str:
+def _why_no_seed_finished(waiting: list[str], ledger: Ledger) -> str:
     """Return why the campaigns in `waiting` have finished no seed."""
     if not_started := [
         run for run in waiting if run in ledger.errors or ledger.campaigns.get(run, CampaignTally()).lost

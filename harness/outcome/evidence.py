@@ -8,7 +8,8 @@ all its faults will take effect, so a search knows before its first run which cl
 A failed run has *broken* these claims:
 
 - the claim that names the checker of its anomaly, or else the guarantee of the affected object's type;
-- a claim about faults, if this is the claim's own short run, or if the shrunk schedule still has those faults.
+- a claim to tolerate a fault, if the shrunk schedule still has that fault, or if this is the claim's *own short run*:
+  a run of a bundled campaign that exists to test that claim.
 """
 
 from __future__ import annotations
@@ -126,13 +127,20 @@ def _judges_claimed_budgets(plan: Plan) -> bool:
 
 
 def _has_passed(check: CheckResult) -> bool:
-    """Return whether a checker tested something and found it valid.  It is also valid if it had nothing to judge."""
+    """Return whether a checker tested something and found no anomaly.
+
+    Its verdict alone does not show that, because a checker that had nothing to judge says "valid", too.
+    """
     is_untested = any(remark.topic == "not-tested" and remark.checker == check.checker for remark in check.remarks)
     return check.validity == "valid" and not is_untested
 
 
 def _fault_aliases(faults: Iterable[PlannedFault]) -> Iterator[str]:
-    """Yield the other names by which claims refer to these faults: kind, word of `tolerates`, and "leader"."""
+    """Yield the other names by which claims refer to these faults.
+
+    These are the fault's kind in a campaign file, its name under `tolerates` in a subject file, and "leader" if the
+    fault is aimed at the leader.
+    """
     for planned in faults:
         yield kind_of(planned.fault)
         if word := planned.fault.tolerance():

@@ -3,6 +3,10 @@
 A search first declares its campaigns and the subject's claims, with `expect` and `expect_claims`.  It then calls `add`
 with the outcome of each seed.  `harness.outcome.conclusion` derives the result from the ledger alone.
 
+A *claim* is a promise of the subject, such as "it survives a power loss".  The *outcome* of a seed is one of three:
+*judged* if its verdict counts, *left out* if a rule says that the run was no fair test, and *lost* if it should have
+had a verdict and has none.
+
 A ledger is plain data, and is stored as JSON, so its field names must stay.  `merge` combines the ledgers of pytest's
 workers, of shards, or of the sweeps of a nightly run.  The order of the outcomes changes no count.
 """
@@ -138,27 +142,33 @@ class CampaignTally(msgspec.Struct, kw_only=True):
 class ExpectedClaim(msgspec.Struct, kw_only=True):
     """What is known about a claim before the first run.
 
-    `harness.outcome.testable` fills it in.  The fields without a description are copied from
-    `harness.subjects.claims.Claim` and its `Needs`.
+    `harness.outcome.testable` fills it in, mostly from a `harness.subjects.claims.Claim`.
     """
 
     says: str
+    """What the claim promises, for the summary."""
     optional: bool = False
+    """Whether the subject file only implies the claim.  It is then reported, but cannot change the result."""
     faults: tuple[str, ...] = ()
+    """A run tests the claim only if a fault of one of these kinds took effect.  Empty means any kind."""
     types: tuple[str, ...] = ()
+    """The data types whose guarantee this claim is, if any."""
     runs: list[str] = []
     """The campaigns that this search runs first, in order to test the claim."""
     needed_runs: list[str] = []
+    """Those of `runs` that must pass before the claim holds, because no other campaign tests their part of it."""
     obstacle: str = ""
     """Why this search cannot test it."""
     blocked_by_file: bool = False
     """Whether the backend could test it, and only another key of the subject file prevents that."""
     later_runs: tuple[str, ...] = ()
+    """For a claim that is made by default: the campaigns that test it, if the search has time for them."""
     how_to_give_up: str = ""
     """The advice on withdrawing the claim, for a failure that depends on it."""
     given_up: bool = False
     """Whether the subject file lists the claim under `unclaimed`."""
     needs_resets: bool = False
+    """Whether a retry could break the claim, so that it also needs a run with a connection reset or a lost reply."""
     no_resets: str = ""
     """Why neither a connection reset nor a lost reply can be injected here."""
 
@@ -201,7 +211,7 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
     nodes_away: dict[int, list[int]] = {}
     """For a failover without a known leader: the nodes that have been taken down, by cluster size."""
     held_in_part: int = 0
-    """How many of the `held` runs took down such a node, rather than the known leader."""
+    """How many of the `held` runs took down a node in `nodes_away`.  The other runs took down the known leader."""
 
     @property
     def nodes_left(self) -> list[int]:

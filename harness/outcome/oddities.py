@@ -1,7 +1,8 @@
 """Collects two kinds of suspicious behavior that fail no run, but that the summary of a search reports.
 
 - Errors without a fault: requests that raised an exception or timed out before the first fault was injected.
-- Reads that went back: a read lacked what an earlier read of the same node had shown, which the type allows.
+- Reads that went back in time: a read lacked what an earlier read of the same node had shown.  It is collected here if
+  the data type allows that, and so no checker reports it.
 
 A worker calls `oddities_of` for each run, and the search merges the results.
 """

@@ -51,6 +51,7 @@ class PartialFaultCoverage(msgspec.Struct):
         )
         if without_effect := len(relevant & self.tried - self.taken_effect):
             text += f"; {without_effect} more tried without effect"
+        # A case with a `further` fault combines two.  Those come late in the list, and a sweep may have begun there.
         if self.tried and all(case_list.cases[number].further for number in self.tried):
             text += "; earlier seeds have the single faults"
         return text

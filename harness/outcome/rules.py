@@ -147,10 +147,15 @@ def _too_few_answers(attempt: Attempt) -> str | None:
 
 
 def _is_explained_by_stop(attempt: Attempt, extent: Extent) -> bool:
-    """Return whether some checks are not valid, and a service stop of this extent explains them all.
+    """Return whether some checks are not valid, and a predicted stop of the service explains them all.
 
-    A correct system may make its clients wait, fail their requests, or not return at all.  Each of these explains more
-    unknown checks than the one before.  None explains errors before the first fault, or a failure of the harness.
+    `extent` says what the plan's faults may do even to a correct system:
+
+    - "clients wait": requests block.  That explains missing answers, provided that clients did wait.
+    - "requests fail": that also explains the checkers that are left with nothing to judge.
+    - "no return": the system may never serve again.  That explains any check, even a failed recovery.
+
+    No extent explains errors before the first fault (the figure "calm_errors"), or a failure of the harness.
     """
     figures_by_checker = {check.checker: check.figures for check in _checks_not_valid(attempt)}
     progress, exposure = figures_by_checker.get("progress", {}), figures_by_checker.get("exposure", {})
@@ -174,9 +179,9 @@ def _is_explained_by_stop(attempt: Attempt, extent: Extent) -> bool:
 
 
 def _answered_only_after_heal(attempt: Attempt) -> bool:
-    """Return whether the check `run` misses only answers, and the subject did answer once the faults were over.
+    """Return whether the checker named "run" reports only missing answers, and the subject answered after the heal.
 
-    For a type without final reads, such as a lock, no checker judges those late answers.
+    The heal is the end of all faults.  For a type without final reads, such as a lock, no checker judges those answers.
     """
     run_check = next((check for check in _checks_not_valid(attempt) if check.checker == "run"), None)
     if (

@@ -63,7 +63,7 @@ class SeedResult(msgspec.Struct, frozen=True):
     causes: list[str] = []
     """The details that distinguish one crash from another, such as its location."""
     lacking: list[str] = []
-    """Why the seed is left out.  Such a seed does not count as a run."""
+    """The reasons why the seed is left out, or empty if it is not.  Such a seed does not count as a run."""
     summary: list[str] = []
     """The short form of `lines`."""
     exceptions: dict[str, list[str]] = {}
@@ -110,6 +110,7 @@ class SeedResult(msgspec.Struct, frozen=True):
     rule: RuleName | None = None
     """The rule that left the seed out.  `idle`, `not_started` and `ends_campaign` derive from it, for `--json`."""
     claims_tested: list[str] = []
+    """The claims (promises of the subject, such as "it survives a power loss") for which this run is evidence."""
     claims_broken: list[str] = []
     claim_anomalies: dict[str, list[str]] = {}
     """For each broken claim, those of `anomalies` that break it.  A claim about faults may have none."""

@@ -4,8 +4,9 @@ Each claim names the short campaigns that test it.  This module builds their pla
 the claim its evidence if all their faults took effect.  If not, it records an *obstacle*: the reason why the claim
 cannot be tested here.  The summary shows the obstacle, and the search can pass without that claim.
 
-The exception is a claim from `tolerates` whose fault the backend supports, but another key of the subject file rules
-out.  That contradiction is the user's to resolve, so the claim is marked `blocked_by_file`, and still counts.
+There is one exception.  The subject file may list a fault under `tolerates` that the backend supports, while another
+key of that file rules the fault out.  The user must resolve that contradiction, so the claim is marked
+`blocked_by_file`, and the search cannot pass.
 """
 
 from __future__ import annotations
@@ -45,11 +46,12 @@ def claims_to_test(
             entry.needs_resets = True
             entry.no_resets = _why_no_resets(where, obstacles)
         is_tested_by_any_run = claim.needs._replace(types=()) == Needs()
-        if claim.later_runs:  # the ledger has the obstacles of these campaigns
+        if claim.later_runs:  # a claim that is made by default; `conclusion` looks up why its campaigns cannot run
             if claim.name == MEMORY and not has_virtual_time(where.backend):
                 entry.obstacle = "only the simulator measures the memory of a node's objects"
         elif not is_tested_by_any_run and not any(_may_test(runnable[name], claim, where) for name in runs):
-            # Keep the runs that can still find bugs: a type's even without faults, and a budget's even in virtual time.
+            # No campaign can test the claim.  Still run those of a data type's guarantee, which can find bugs without
+            # faults, and those of a time budget, which can find bugs in virtual time.
             entry.runs = runs if claim.needs.types or claim.needs.real_time else []
             entry.obstacle = _why_untestable(claim, where, obstacles)
             if claim.word and not _is_moot_for_single_node(claim.word, where.subject):
@@ -70,15 +72,16 @@ def _why_no_resets(where: RunTarget, obstacles: Mapping[str, str]) -> str:
 def _may_test(campaign: Campaign, claim: Claim, where: RunTarget) -> bool:
     """Return whether a run of the campaign would test the claim, if all its faults took effect."""
     plan = plan_for(campaign, 0, where, source=campaign.name, outline=True)
+    # Some claims need competing clients on at least two nodes.  `loaded` gives the nodes that clients send requests to.
     if claim.needs_rivals and len(loaded(plan.roles, range(plan.cluster.nodes))) < 2:
         return False
     return facts_of_plan(plan, simulated=has_virtual_time(where.backend)).satisfy(claim.needs)
 
 
 def _is_moot_for_single_node(word: str, subject: Subject) -> bool:
-    """Return whether a word of `tolerates` is about calls between nodes, although the subject has only one node.
+    """Return whether `word`, an entry of `tolerates`, names a fault between nodes, but the subject has only one node.
 
-    `knhk init` writes such words, so they must not keep a search from passing.
+    `knhk init` writes such entries, so they must not keep a search from passing.
     """
     rows = [row for row in ROWS.values() if row.claim and row.claim.word == word]
     return size_of(subject.layout) == 1 and any(Need.SOCKETS in row.needs for row in rows)

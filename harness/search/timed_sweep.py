@@ -10,8 +10,12 @@
 4. If the limit was too low for the opening, it works out a limit to recommend.
 
 Each campaign counts its seeds upwards from the first seed, and skips those that have a verdict in the store.  So the
-next sweep into that store tries other seeds.  A seed that was only counted as the duplicate of a failure runs again
-once that failure is closed.  `--runs` ignores the store's seeds, and always makes the same runs: see `RunList`.
+next sweep into that store tries other seeds.  The exception is a seed that failed, but was not stored because it
+duplicated another failure: it runs again once that other failure is gone.  `--runs` ignores the store's seeds, and
+always makes the same runs: see `RunList`.
+
+A *claim* is a promise of the subject, such as "it survives a power loss".  A *shard* is one of several machines that
+divide a sweep among them (`--shard`).
 
 A simulated run that passes leaves only one line in the store.  On real nodes, every retried attempt is stored, too.
 """
@@ -86,7 +90,7 @@ class SweepOptions:
     already_run: Collection[str] = ()
     """The campaigns to leave out of the opening, because another part of the nightly run has them."""
     real_time_campaigns: Sequence[tuple[Campaign, RunTarget]] = ()
-    """The campaigns that get one seed on real nodes, before the simulator takes all CPUs."""
+    """The campaigns for claims that virtual time cannot test.  Each runs one seed on real nodes before the search."""
     earlier: Sequence[ReproducedFailure] = ()
     """The failures of earlier searches in the store that the caller has already reproduced."""
     runs: int | None = None

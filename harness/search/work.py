@@ -56,11 +56,13 @@ class CampaignProgress:
 
     campaign: Campaign
     where: RunTarget
+    """The backend and the subject on which the campaign runs."""
     seeds: Iterator[int]
     """The seeds that no batch has taken yet, in the order in which they run."""
     seeds_left: float = inf
     """How many more seeds may start.  Setting it to 0 ends the campaign."""
     path: Path = Path()
+    """The campaign's file."""
     named: bool = False
     """Whether the user has asked for this campaign by its name."""
     in_opening: bool = False
@@ -116,7 +118,10 @@ class CampaignProgress:
 
     @property
     def draws_plans(self) -> bool:
-        """Whether its seeds differ in their faults or settings, so that one run says little about the next."""
+        """Whether its seeds differ in their faults or settings, so that one run says little about the next.
+
+        A swarm draws its faults for each seed.  An `OpenCampaign` has ranges in its file, and draws values from them.
+        """
         return self.campaign.is_swarm or isinstance(self.campaign, OpenCampaign)
 
     @property
@@ -134,7 +139,7 @@ class CampaignProgress:
 
     def note_run(self, run: SeedResult, estimate_s: float) -> None:
         """Update the counters after a run.  Its measured work replaces the `estimate_s` that `take_seeds` has added."""
-        was_skipped = bool(run.lacking)
+        was_skipped = bool(run.lacking)  # `lacking` has the reasons why a seed was skipped
         # A seed that never started keeps its estimate.  Otherwise its campaign would cost nothing, and always be next.
         if run.work_s or not was_skipped:
             self.spent_s += run.work_s - estimate_s
@@ -155,9 +160,11 @@ class CampaignProgress:
         """
         campaign = read_campaign(path)
         obstacles = campaign_obstacles(campaign, where, seed=seeds[0], source=path.name)
-        # An open campaign draws its settings for each seed, so a later seed may run although the first one cannot.
-        is_open = isinstance(campaign, OpenCampaign)
-        later_seeds_may_run = is_open and len(seeds) > 1 and where.transport in (None, *transports_for(campaign, where))
+        # If the file has ranges, each seed draws other settings.  A later seed may then run although the first cannot.
+        has_ranges = isinstance(campaign, OpenCampaign)
+        later_seeds_may_run = (
+            has_ranges and len(seeds) > 1 and where.transport in (None, *transports_for(campaign, where))
+        )
         if shard.label:
             seeds = [seed for seed in seeds if shard.owns_run(campaign.name, seed)]
         progress = cls(campaign, where, iter(seeds), seeds_left=len(seeds), path=path, named=named)
@@ -221,10 +228,13 @@ class Work:
     """The project whose corpus has the accepted bugs.  The default is that of the current directory."""
     shard: Shard = UNSHARDED
     first_seed: int = 0
-    """Only `sweep --runs` reads `shard` and `first_seed`.  It makes its own list of seeds: see `RunList`."""
+    """The seed at which each campaign begins.  Only `sweep --runs` reads this and `shard`, for its `RunList`."""
     is_open_ended: ClassVar[bool] = False
-    """Whether the seeds never run out, as in a timed sweep.  The loop then reports a job's exception and goes on.
-    Also, `record_run` and not the worker counts the passed runs in the store."""
+    """Whether the seeds never run out, as in a timed sweep.  This changes two things:
+
+    - If a job raises an exception, the loop reports it and goes on.
+    - A run that passes gets its one-line record in the store from `record_run`.  Otherwise the worker writes that line.
+    """
 
     def choose_campaign(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
         """Return the campaign whose seeds come next.  `campaigns` are those that may start a batch now."""

@@ -4,9 +4,9 @@ A *job* is a batch of seeds or a shrink, in the simulator or on real nodes.  The
 then uses `DaskWorkers` as it would use a pool of local processes.  On the worker, `dask_task.serve` gets each request.
 
 Theory of operation.  Two threads use `DaskWorkers`.  All communication with Dask happens in the event loop of Dask's
-client, where no wait outlasts a lost worker.  The search's own thread only reads state and gets futures, so no worker
-can block it.  The event loop polls the scheduler for its workers about once a second.  A worker is in one of these
-states:
+client, so that a wait for a worker can be cancelled when the worker is lost.  The search's own thread only reads state
+and gets futures, so no worker can block it.  The event loop polls the scheduler for its workers about once a second.
+A worker is in one of these states:
 
     joining   It gets the project, compares the programs that cannot be sent (`dask_worker`), and simulates a seed that
               the client simulates, too (`trial_run`).
@@ -15,8 +15,8 @@ states:
               gets no more jobs.
     gone      The scheduler has dropped it, or its heartbeat has stopped.  Its jobs run again.  It may join again.
 
-A refused worker loses no seed, so it changes no result.  If the scheduler is lost or all workers are refused, the
-search ends with the result unknown.
+Other workers run the seeds of a refused one, so a refusal changes no result.  If the scheduler is lost or all workers
+are refused, the search ends with the result unknown.
 """
 
 from __future__ import annotations
@@ -260,7 +260,11 @@ class DaskWorkers:
         return worker
 
     def _choose_idle_worker(self, other_than: DaskWorker | None) -> DaskWorker | None:
-        """Return an idle worker, or None to wait.  A suspect, or `other_than`, is taken only if all are suspects."""
+        """Return an idle worker, or None if the job must wait.
+
+        A *suspect* is a worker on which a job has raised an exception.  A suspect or `other_than` is chosen only if all
+        ready workers are suspects.
+        """
         for worker in self._idle:
             if worker is not other_than and not worker.is_suspect:
                 return worker
@@ -333,7 +337,10 @@ class DaskWorkers:
         return result
 
     async def _leave(self) -> None:
-        """Cancel all jobs, and tell the workers to end their processes.  One that misses this ends them when idle."""
+        """Cancel all jobs, and tell the workers to end their child processes.
+
+        If that request does not reach a worker, its child processes end themselves after an idle timeout.
+        """
         for task in self._tasks - {asyncio.current_task()}:
             task.cancel()
         joined = [worker for worker in self._workers.values() if worker.capabilities is not None and not worker.is_gone]

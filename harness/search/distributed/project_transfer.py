@@ -64,7 +64,8 @@ class SentProject(NamedTuple):
     """The folders of the project that are in `sys.path` of each new interpreter, for example after `pip install -e`."""
     variables: dict[str, str]
     withheld: list[str]
-    """The variables that are not sent, but may matter: secrets, and variables for folders that the project mentions."""
+    """The names of the variables that are not sent, although the subject may need them: those that look like secrets,
+    and those that the project mentions, but whose value is a folder outside of it."""
 
 
 def pack_project(files: ProjectFiles) -> SentProject:

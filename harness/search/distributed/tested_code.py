@@ -9,7 +9,7 @@ and `knhk join` compares those that the shards of a search have recorded.  The d
 
 Each digest has a name that fits into a message, as in "etcd differs from the client's".
 
-Cannot see: a program that a wrapper script starts, and a library that a native program loads.
+The digests miss a program that a wrapper script starts, and a library that a native program loads.
 """
 
 from __future__ import annotations

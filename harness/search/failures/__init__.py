@@ -8,5 +8,5 @@ and faults that still fail, as `harness.shrink` finds them.  But the sweep must 
     shrink_time      limits the time that those shrinks take from new runs
     stored_failures  reads the failures that earlier searches have left in a store, and marks them as settled
 
-Similarity may group the output, but only a run may close a failure.  `harness.search.known_bugs` makes those runs.
+Similarity only groups the output.  A failure is dismissed only after a rerun, which `harness.search.known_bugs` makes.
 """

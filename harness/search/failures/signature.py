@@ -9,8 +9,8 @@ Two failures are duplicates if they have the same symptom, and either that sympt
 shapes are similar.  For example, two crashes at `log.py:17` are duplicates, whatever their faults.  Two lost writes are
 no duplicates if one needs a kill and the other a partition.
 
-Similarity only groups the output, because two bugs can have one signature, and one bug can have several.  Only a run
-may close a failure: `known_bugs.accepted` and `known_bugs.replay_stored` make those runs.
+Similarity only groups the output, because two bugs can have one signature, and one bug can have several.  So a failure
+is dismissed as fixed or accepted only after a rerun, which `known_bugs.accepted` or `known_bugs.replay_stored` makes.
 """
 
 from __future__ import annotations
@@ -133,6 +133,7 @@ class Shape(NamedTuple):
 
 
 def _shape_of(smallest: Plan) -> Shape:
+    """Return the shape of a shrunk plan.  "Questions" are requests that change nothing, and so are not writes."""
     faults = frozenset(kind for kinds in fault_kinds(smallest).values() for kind in kinds)
     writes = frozenset(op.action for op in without_questions(smallest).operations if op.action not in QUESTIONS)
     return Shape(faults, writes, size(smallest))

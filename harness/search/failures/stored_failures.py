@@ -193,7 +193,7 @@ def _is_duplicate(older: StoredFailure, newer: StoredFailure) -> bool:
     """Return whether `older` looks like `newer`, and so need not be replayed while `newer` still fails."""
     if older.signature.is_duplicate_of(newer.signature) or older.plan == newer.plan:
         return True
-    # Failures on real nodes are seldom shrunk, so they have no shapes to compare.  The campaign takes their place.
+    # Failures on real nodes are seldom shrunk, so there are no smallest schedules to compare.  Compare the campaigns.
     is_same_real_backend = older.backend == newer.backend and not has_virtual_time(older.backend)
     is_same_campaign = older.plan.campaign == newer.plan.campaign
     return is_same_real_backend and is_same_campaign and older.signature.symptom == newer.signature.symptom

@@ -21,7 +21,10 @@ exceptions:
 - A failed run on real nodes always stays, because it cannot be replayed exactly.
 - A duplicate stays if it has a further anomaly that no stored run has.
 
-A counted duplicate is not closed together with the run that stays: a later sweep runs its seed again.
+When the run that stays no longer fails, its counted duplicates are not assumed to be fixed.  A later sweep runs their
+seeds again.
+
+A *fingerprint* is the name of a failure in the output, such as "durability/lost-write: add, kill".
 
 `shrink_time` says when a shrink may begin, and `_shrink_priority` which run is next.
 """
@@ -106,7 +109,7 @@ class _Group:
     shrunk: list[_Failure] = field(default_factory=list)
     """The distinct and the unfinished failures."""
     fingerprint: str = ""
-    """The name in the output of the first failure in `shrunk`."""
+    """The fingerprint of the first failure in `shrunk`."""
     shrinks_begun: int = 0
 
     @property
@@ -145,7 +148,7 @@ class Triage:
     jobs_at_end: int = 0
     """If the sweep ends at its first failure, the number of workers for that failure's shrink.  Otherwise 0."""
     counts_work: bool = False
-    """Whether the sweep has a number of runs, and no time to share.  It then shrinks only after its last run."""
+    """Whether the sweep ends after a number of runs (`--runs`), and not after a time.  It then shrinks at its end."""
     _groups: dict[tuple[str, ...], _Group] = field(default_factory=dict)
 
     # Adding runs
@@ -269,7 +272,8 @@ class Triage:
             return None
         begun = [other for each in self._groups.values() for other in (*each.shrunk, *each.shrinking)]
         is_first_shrink = not any(other.run.anomalies for other in begun)
-        # A red sweep should show at least one schedule.  So its first shrink need not leave time for closing runs.
+        # A budget normally reserves time for the few runs with which a shrink ends.  The first shrink reserves none,
+        # because a sweep that fails should show at least one schedule, even if it then ends late.
         budget = self.shrink_time.budget(run_s=0.0 if is_first_shrink else failure.run.wall_s)
         return budget if budget.seconds >= SHRINK_S_MIN else None
 
@@ -346,7 +350,7 @@ class Triage:
             totals.only_unknown.add(name)
 
     def _break_claims_about_needed_faults(self, failure: _Failure) -> None:
-        """Mark the subject's claim to tolerate a fault as broken, for each fault in the run's smallest schedule."""
+        """For each fault in the run's smallest schedule, record that the subject's claim to tolerate it is broken."""
         if failure.stored is None or not failure.has_smallest:
             return
         facts = facts_of_plan(failure.stored.plan, simulated=has_virtual_time(failure.where.backend))
@@ -378,9 +382,10 @@ class Triage:
             self.totals.kept_whole[failure.name] = failure.run.kept
 
     def _put_claims_in_doubt(self, group: _Group) -> None:
-        """If the group has no smallest schedule, keep the claims about its first run's faults from counting as held.
+        """If no invalid run of the group was shrunk, keep the summary from saying that its faults are tolerated.
 
-        Without a smallest schedule, the failure may need any of those faults.
+        Only a smallest schedule shows which faults a failure needs.  Without one, any fault of the group's first
+        invalid run may be to blame, so the subject's claims about those faults are marked as in doubt.
         """
         invalid = [failure for failure in group.failures() if failure.run.validity == "invalid"]
         if not invalid or any(failure.has_smallest for failure in invalid):

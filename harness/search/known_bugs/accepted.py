@@ -14,10 +14,11 @@ place of its power losses.  If it then passes, it is accepted.  If it still fail
 rerun in the same way.  What they cannot explain is a new bug.  The rerun shows that bug alone, so the search reports it
 in place of the first run.
 
-An acceptance counts only while the bug's own plan still fails.  That run also shows to which line a crash has moved
-since the code was edited.
+An acceptance counts only while the bug's own plan still fails, so that plan is run once before the first comparison.
+If the bug is a crash, this run also shows the line at which it crashes today, after any edits of the code.
 
-Cannot see: a second bug that has the symptoms and the faults of an accepted one.  So each summary says what is covered.
+These rules cannot recognise a second bug that has the symptoms and the faults of an accepted one.  So the summary of
+each search prints the covers, and the user can see what may be hidden.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ from harness.shrink.target import traits_for
 from harness.support.errors import BadInput
 
 NO_COVER = "nothing, because its own schedule came to no verdict"
-"""What the summary says that a bug covers, if the bug's own test could not decide."""
+"""The summary prints this in place of a bug's cover if the run of the bug's own plan came to no verdict."""
 
 
 class Judgement(NamedTuple):
@@ -80,7 +81,13 @@ class AcceptedBugs:
         return bool(self.judge(run, where).file)
 
     def retest(self, file: str, where: RunTarget) -> Retest:
-        """Test the accepted bug in `file`.  The state is "shows" only if that run is accepted.  Raises BadInput."""
+        """Run the plan of the accepted bug in `file`, and return the state of the bug.  Raises BadInput.
+
+        - "shows": the bug is still there, and accepted bugs explain all symptoms of the run.
+        - "fails otherwise": the run has a symptom that no accepted bug explains, whether or not this bug shows, too.
+        - "gone": this bug no longer shows.  The run has passed, or has failed only with other accepted bugs.
+        - "unknown" or "cannot run": the runs came to no verdict, or the plan cannot run here.
+        """
         result = self._reproduce(file, where)
         if result.run is None or result.state not in ("shows", "fails otherwise"):
             return result
@@ -104,10 +111,10 @@ class AcceptedBugs:
             return Judgement("", run, uncovered)
         # A bug that needs no fault leaves nothing to remove, so its symptoms are accepted without a rerun.
         faultless_bugs = [file for file in files if covered_by[file] and not self.bugs[file].cover.faults]
-        needing_faults = not_covered_by(faultless_bugs)
-        if not needing_faults:
+        remaining_symptoms = not_covered_by(faultless_bugs)
+        if not remaining_symptoms:
             return Judgement(next(iter(faultless_bugs), ""), run, [])
-        file = next(file for file in files if needing_faults[0] in covered_by[file])
+        file = next(file for file in files if remaining_symptoms[0] in covered_by[file])
         for kinds in self.bugs[file].cover.faults:
             if rejection := self._rerun_without(kinds, file, run, where, files):
                 return rejection
@@ -143,7 +150,8 @@ class AcceptedBugs:
                 self._reproduce(file, where)
         covered = self._current_symptoms[file].intersection(symptoms)
         if cover.faults and any(traits_for(symptom.anomaly, None).explains_others for symptom in covered):
-            # Any anomaly may follow from one such as a forked log.  Only the rerun can show whether it is another bug.
+            # Some anomalies, such as a forked log, can cause any other anomaly.  So all symptoms count as covered for
+            # now, and the rerun without the bug's faults shows whether one of them comes from another bug.
             return frozenset(symptoms)
         return covered
 
@@ -156,16 +164,17 @@ class AcceptedBugs:
             where = replace(where, subject=where.subject.simulated())
         if obstacle := BACKENDS[bug.backend].setup_obstacle(where.subject):
             return Retest("cannot run", obstacles=(obstacle,))
-        result = retest(_isolated(bug), where)
+        result = retest(_prepared_for_retest(bug), where)
         if result.state == "shows" and result.run is not None:
             self._current_symptoms[file] = _updated_symptoms(bug, result.run)
         return result
 
 
 def with_ordinary_faults(run: Result) -> Plan:
-    """Return the run's plan, with each fault that reacts to the nodes replaced by the fixed faults that it caused.
+    """Return the run's plan, with each reactive fault replaced by the kills, partitions and so on that it injected.
 
-    The kinds of those can then be compared and removed.  The plan of a run on real nodes stays as it is.
+    A reactive fault decides during the run what to do, so the original plan does not say which kinds of faults there
+    were.  In the returned plan they can be compared and removed.  The plan of a run on real nodes stays as it is.
     """
     if is_reactive(run.plan) and has_virtual_time(run.history.header.backend):
         return frozen(run.plan, run.history)
@@ -180,31 +189,39 @@ def _is_conclusive(rerun: Result, failed: Result) -> bool:
     return decided.issuperset(result.checker for result in failed.verdict.results if result.anomalies)
 
 
-def _isolated(bug: CorpusEntry) -> CorpusEntry:
-    """Return the entry prepared for a test in which only this bug can show.
+def _prepared_for_retest(bug: CorpusEntry) -> CorpusEntry:
+    """Return a copy of the entry, with both of its plans adjusted for `_reproduce`.
 
-    Its plan before shrinking loses the kinds of faults that the shrunk plan lacks.  The shrunk plan gets back the
-    checkers of those covered symptoms that name a line of code, so that its run shows where these lines are today.
+    - The plan before shrinking may have more kinds of faults than the shrunk plan.  Those are removed, because they
+      could trigger another bug.
+    - The shrunk plan has only one checker, but the cover may include a crash that another checker reports.  That
+      checker is added again, so that the run shows the line of the crash in today's code.
     """
-    whole = bug.before_shrinking
-    if whole is None:
+    unshrunk = bug.before_shrinking
+    if unshrunk is None:
         return bug
-    if not is_reactive(whole):
-        whole = with_only_kinds(whole, fault_kinds_in(bug.plan))
+    if not is_reactive(unshrunk):
+        unshrunk = with_only_kinds(unshrunk, fault_kinds_in(bug.plan))
     missing_checkers = {symptom.anomaly.partition("/")[0] for symptom in bug.cover.symptoms if symptom.has_line}
     missing_checkers -= {check.name for check in bug.plan.checks}
-    checks = (*bug.plan.checks, *(check for check in whole.checks if check.name in missing_checkers))
-    return replace(bug, plan=replace(bug.plan, checks=checks), before_shrinking=whole)
+    checks = (*bug.plan.checks, *(check for check in unshrunk.checks if check.name in missing_checkers))
+    return replace(bug, plan=replace(bug.plan, checks=checks), before_shrinking=unshrunk)
 
 
 def _updated_symptoms(bug: CorpusEntry, run: Result) -> frozenset[Symptom]:
-    """Return the symptoms of the bug's cover, with the causes that they have in this fresh run of the bug's plan."""
+    """Return the symptoms that the bug covers in today's code.  `run` is a new run of its plan that has shown the bug.
+
+    A symptom's *cause* is the detail that tells it from other anomalies of the same name, such as the line of a crash.
+    If an edit has moved that line, the symptom with the new line replaces the stored one.
+    """
     observed = symptoms_of(run.plan, run.verdict)
+    has_default_cover = bug.covers is None  # the file stores no cover, so `bug.cover` is derived from its anomalies
     updated: set[Symptom] = set()
     for symptom in bug.cover.symptoms:
-        if bug.covers is None and not symptom.cause:
-            # An entry without a stored cover has only the causes of crashes.  Take the other causes from this run.
+        if has_default_cover and not symptom.cause:
+            # The file has not recorded this anomaly's cause, so accept the causes that it has in this run.
             updated.update(found for found in observed if found.anomaly == symptom.anomaly)
+            # A lost write that some nodes still have gets the cause ON_SOME_NODES.  Accept that milder loss, too.
             updated.add(Symptom(symptom.anomaly, ON_SOME_NODES))
         if symptom in observed or not symptom.has_line:
             updated.add(symptom)

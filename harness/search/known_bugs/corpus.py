@@ -236,7 +236,8 @@ def is_entry(path: Path) -> bool:
 def is_entry_file(path: Path) -> bool:
     """Return whether a path on the command line is a corpus entry, and not a stored run or a plan.
 
-    Unlike in `is_entry`, the file may lie anywhere.  So a damaged file counts only if the project lists it.
+    `is_entry` knows that its file is in a corpus folder, but this path may be anywhere.  So an empty or damaged file
+    counts as an entry only if it lies in a project's corpus, or in one of its folders of campaigns.
     """
     if not path.is_file() or path.name in (PLAN, HISTORY, VERDICT):
         return False
@@ -292,7 +293,8 @@ def accepted_bugs(project: Project, subject: Subject) -> AcceptedBugs:
 def retest_entry(entry: CorpusEntry, path: Path, where: RunTarget, accepted: AcceptedBugs, *, among: int = 1) -> Retest:
     """Test the entry from the file `path`.  A run that shows another, `accepted` bug is no failure.  Raises BadInput.
 
-    `among` is the number of bugs that the command tests, which share a limit of extra runs.
+    `among` is the number of bugs that the command tests in all.  The more there are, the fewer variations of its plan
+    each of them gets.
     """
     if entry.accepted:
         accepted.bugs.setdefault(entry_name(path), entry)  # it is missing if --subject names another subject

@@ -56,7 +56,10 @@ class CorpusEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_
     accepted: str = ""
     """Why the team lives with this bug, or "" if it does not.  An accepted bug fails nothing."""
     covers: Cover | None = None
-    """Which failures count as this accepted bug.  None before 0.8.0, and if the bug was accepted in an editor."""
+    """Which failures count as this accepted bug, as stored in the file.  The property `cover` adds a default.
+
+    This is None before 0.8.0, and if the bug was accepted by editing the file.
+    """
     trace_hash: str | None = None
     """The trace hash of the run that showed the bug.  None for real nodes, and before 0.7.0."""
     seen_with: list[str] = []

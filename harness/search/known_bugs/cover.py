@@ -49,9 +49,10 @@ IMPLIED = {
     POWER_LOSS.shown: (TORN_WRITE.shown,),
     **{kind: LOST_OR_LATE for kind in LOST_OR_LATE if kind != kind_named("pause")},
 }
-"""For a kind of fault, the kinds that can do all that it does.  A bug that needs a kill also shows under a power loss.
+"""Maps a kind of fault to the kinds that can do all that it does.  A bug under the key implies a bug under these.
 
-A pause implies no other kind, because it also stops the node's timers, which no fault of a link does.
+For example, a bug that shows under a kill also shows under a power loss.  A pause has no entry, because it also stops
+the node's timers, which no fault of a link does.
 """
 
 

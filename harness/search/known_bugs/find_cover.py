@@ -145,7 +145,8 @@ class _Experiments:
     def _unshrunk_plan(self, before_shrinking: Plan, needed: set[str]) -> Plan | None:
         """Return the plan before shrinking with only the `needed` kinds of faults, for trying alternatives in it.
 
-        Return None if it shows the anomaly even without one of them.  Any alternative would then seem to show the bug.
+        Return None if that plan still shows the bug when a needed fault is removed.  It would then show the bug with
+        any replacement, and so could not tell which kinds are true alternatives.
         """
         if not needed:
             return None
@@ -171,7 +172,7 @@ class _Experiments:
 
     def _further_symptoms(self, cover: Cover, campaign_plans: list[Plan]) -> Iterator[Symptom]:
         """Yield the symptoms that the bug causes in the campaigns, and that `cover` lacks."""
-        if cover.faults:  # which faults a reactive plan has is known only after its run
+        if cover.faults:  # a reactive plan chooses its faults as it runs, so it may turn out to have the right ones
             plans = [plan for plan in campaign_plans if cover.is_possible_in(plan) or is_reactive(plan)]
         else:  # only a run without faults shows that an anomaly needs none
             plans = [with_only_kinds(plan, TIMING_KINDS) for plan in campaign_plans if not is_reactive(plan)]

@@ -6,10 +6,13 @@ failures come from two places:
 - the *corpus*, where the user keeps bugs as regression tests.  `replay_corpus` replays those.
 - the *store*, where earlier searches have left their failed runs.  `replay_stored` replays those.
 
-The caller makes one `KnownFailures`, and passes it to these two functions in this order.  Each returns its `Findings`
-for the output, and writes its results into the *ledger*, from which the search is judged green or red.
+A failed run in the store is *open*, and each search replays it, until it is *settled*: a marker file in its directory
+then says why it needs no further replay, for example because it no longer fails.
 
-A time limit must not hide a failure.  So the phase ends on time only if the search is red already.  Otherwise it goes
+The caller makes one `KnownFailures`, and passes it to these two functions in this order.  Each returns its `Findings`
+for the output, and writes its results into the *ledger*, which decides whether the search has passed.
+
+A time limit must not hide a failure.  So the phase ends on time only if a replay has already failed.  Otherwise it goes
 on for up to OVERTIME_S, and a failure that is still untested then makes the search unknown.
 """
 
@@ -28,7 +31,7 @@ from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.fit import RunTarget
 from harness.outcome.evidence import anomalies_by_claim, broken_claims, claims_about_faults, facts_of_plan, facts_of_run
 from harness.outcome.ledger import Check, Ledger
-from harness.outcome.ledger import Result as Conclusion
+from harness.outcome.ledger import Result as SearchResult
 from harness.outcome.seed_result import SeedResult
 from harness.plan.plan import encode_plan
 from harness.project import Project
@@ -59,15 +62,15 @@ class Findings:
 
     name: str
     """KNOWN_BUGS or EARLIER_FAILURES."""
-    result: Conclusion | None = None
+    result: SearchResult | None = None
     """The worst result so far, or None if nothing was replayed."""
     lines: list[str] = field(default_factory=list)
     is_partial: bool = False
     """Whether some failures were not replayed, or have passed in a way that does not prove a fix."""
 
-    def add(self, result: Conclusion, *lines: str) -> None:
+    def add(self, result: SearchResult, *lines: str) -> None:
         """Add the result of one failure, with any lines for the user."""
-        worst_first: list[Conclusion] = ["failed", "unknown", "passed"]
+        worst_first: list[SearchResult] = ["failed", "unknown", "passed"]
         if self.result is None or worst_first.index(result) < worst_first.index(self.result):
             self.result = result
         self.lines += lines
@@ -82,20 +85,24 @@ class Findings:
 
 
 class ReturnedBug(NamedTuple):
-    """A bug of the corpus whose test has failed: its sentence, and the directory and the result of the failed run."""
+    """A bug of the corpus whose regression test has failed."""
 
     bug: str
+    """The description of the bug, for the output."""
     run: Path
+    """The directory in which the failed run is stored."""
     campaign: str
     result: SeedResult
     where: RunTarget
 
 
 class ReproducedFailure(NamedTuple):
-    """A failure of the store that has failed again: how it is stored now, and the result of its replay."""
+    """A failure of an earlier search whose replay has failed, too."""
 
     stored: StoredFailure
+    """The failed replay, as it is in the store."""
     run: SeedResult
+    """The result of the replay."""
     where: RunTarget
 
 
@@ -115,9 +122,9 @@ class KnownFailures:
     only_backend: str | None = None
     """If set, the failures of any other real backend are skipped.  Simulated failures are always replayed."""
     takes_over: bool = False
-    """Whether to settle a reproduced failure in its old store, so that only its new run in `store` stays open.
+    """Whether a failed replay replaces the old run that it has reproduced.  The old run is then marked as settled.
 
-    Nightly runs do so, because each has its own store.
+    Nightly runs set this.  Each has its own store, so every night would otherwise add one more open copy of a failure.
     """
 
     # Results for the corpus
@@ -132,7 +139,8 @@ class KnownFailures:
     reproduced_by_corpus: list[StoredFailure] = field(default_factory=list)
     """The failures that needed no replay, because a bug of the corpus has the same plan, and has failed."""
     not_fixed: set[str] = field(default_factory=set)
-    """The fingerprints of failures that pass now, but perhaps only because the simulator was corrected since."""
+    """The fingerprints (names in the output) of failures that pass now, but perhaps only because a later release has
+    corrected the simulator."""
     now_accepted: set[str] = field(default_factory=set)
     """The fingerprints of failures that have turned out to be accepted bugs."""
     untested: list[StoredFailure] = field(default_factory=list)
@@ -143,7 +151,10 @@ class KnownFailures:
         self.accepted.add_to_ledger(self.ledger)
 
     def store_run(self, run: Result) -> Path:
-        """Store a run, and return its directory.  Reuse an unsettled run with the same trace.  Raises BadInput."""
+        """Store a run, and return its directory.  Raises BadInput.
+
+        If the store has an open run with the same trace hash, return that directory and store nothing.
+        """
         plan = run.plan
         if run.trace_hash is not None:
             for earlier in sorted((self.store / safe_name(plan.campaign)).glob(f"*-{plan.seed}")):
@@ -154,7 +165,10 @@ class KnownFailures:
         return directory.path
 
     def add_explanation(self, run: Path, where: RunTarget, *names: str) -> None:
-        """Let the stored `run` explain each of these headings or campaigns, unless it has an explanation already."""
+        """Record the schedule of the failed run in the directory `run`, for the output to show under each of `names`.
+
+        A name is a campaign, KNOWN_BUGS or EARLIER_FAILURES.  A name that already has a schedule keeps it.
+        """
         for name in names:
             if name not in self.ledger.explanations:
                 self.ledger.explanations[name] = stored_lines(run, where)
@@ -186,9 +200,10 @@ class KnownFailures:
 
 
 def mark_as_smallest(run: Path, bug: CorpusEntry, *, is_finished: bool) -> None:
-    """Give a stored replay of a shrunk plan the files of a shrunk run, so that the search does not shrink it again.
+    """Mark the replay in the directory `run` as already shrunk, so that the search does not shrink it again.
 
-    `is_finished` says whether the original shrink had finished.
+    A shrunk run has its result in the subfolder SMALLEST.  This replay has used the shrunk plan of `bug`, so it is
+    copied there as it is.  `is_finished` says whether the original shrink had finished.
     """
     if (run / SMALLEST).exists():
         return
@@ -201,7 +216,11 @@ def mark_as_smallest(run: Path, bug: CorpusEntry, *, is_finished: bool) -> None:
 
 
 def has_own_steps(result: Retest) -> bool:
-    """Return whether the deciding run of a retest has the steps of the failure's plan, and not of the unshrunk one."""
+    """Return whether `result.run` has the same operations and faults as the known failure's plan.
+
+    A retest runs that plan, and may then run a variation of it (`result.nearby`).  Most variations only change times,
+    seeds or nodes.  But some use the long plan from before shrinking, and such a run must not be marked as shrunk.
+    """
     return result.nearby is None or result.nearby.has_same_steps
 
 

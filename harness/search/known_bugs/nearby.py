@@ -11,9 +11,9 @@ follower.  So the failure counts as gone only if these pass, too:
 3. The plan before shrinking, with its own seed and with others.  It costs the most, but has many chances to fail.
 
 A project with many fixed bugs would spend minutes on these runs at each commit.  So all failures of one command share
-a number of tries (`TryLimits`).  Half of a failure's tries come from the front of its list, because those variations
-have found the most.  The others are drawn with the trace hash of the passed run as the seed.  So the same code always
-gets the same schedules, and later commits get others.
+a number of tries (`TryLimits`).  Half of a failure's tries come from the front of the list above, because those
+variations have found the most.  The other half is drawn at random, seeded with the trace hash of the run that passed.
+So the same code always gets the same schedules, and later commits get different ones.
 """
 
 from __future__ import annotations

@@ -83,8 +83,9 @@ def replay_stored(known: KnownFailures, stores: Iterable[Path]) -> Findings:
 def _replay_failure(known: KnownFailures, failure: StoredFailure, findings: Findings, *, among: int | None) -> bool:
     """Test one failure, record the result, and return whether the failure is settled now.
 
-    `among` is the number of distinct failures, which share a limit of nearby schedules (variations of their plans).  It
-    is None for a duplicate of a failure that was just settled.
+    `among` is the number of distinct failures in the stores.  A test may also run *nearby schedules*, which are
+    variations of the failure's plan, and all failures share one limit for those.  `among` is None if `failure` is a
+    duplicate of one that was just settled, and so needs no variations of its own.
     """
     where = where_to(failure.backend, known.subject)
     if any(returned.run == failure.run for returned in known.returned):  # `replay_corpus` has reported this very run
@@ -170,7 +171,10 @@ def _record_result(
 
 
 def _record_gone(known: KnownFailures, failure: StoredFailure, result: Retest) -> str:
-    """Return the reason for settling a failure that no longer shows.  Note it if the simulator may be the cause."""
+    """Return the reason for settling a failure that no longer shows.
+
+    If a correction of the simulator may have made it pass, and not a fix, also add it to `known.not_fixed`.
+    """
     where = where_to(failure.backend, known.subject)
     if not has_virtual_time(where.backend):
         return "no longer shows, which proves no fix, because real nodes differ from run to run"
@@ -185,7 +189,7 @@ def _replay_unshrunk_run(known: KnownFailures, failure: StoredFailure, findings:
 
     That run may have shown a second bug, which shrinking has removed.  If it still fails, it becomes a new failure.
     """
-    if failure.evidence == failure.run:
+    if failure.evidence == failure.run:  # it was never shrunk
         return
     plan, where, _ = read_replay(failure.run, backend=None, subject=known.subject)
     if not has_virtual_time(where.backend) or stored_plan_obstacles(plan, where):

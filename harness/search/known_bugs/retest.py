@@ -95,7 +95,7 @@ def _accept_nothing(_run: Result) -> bool:
 def retest(bug: CorpusEntry, where: RunTarget, is_accepted: IsAccepted = _accept_nothing, *, among: int = 1) -> Retest:
     """Run the plan of a known failure, and whatever further runs it takes to call it gone.  Raises BadInput.
 
-    `among` is the number of failures that the command tests, which share a limit of nearby schedules.
+    `among` is the number of failures that the command tests in all.  They share one limit of nearby schedules.
     """
     plan, _ = with_changed_subject(bug.plan, where)
     obstacles = stored_plan_obstacles(plan, where)
@@ -135,10 +135,12 @@ def _retest_on_real_nodes(bug: CorpusEntry, plan: Plan, where: RunTarget, is_acc
 
 
 def _retest_in_simulator(bug: CorpusEntry, plan: Plan, where: RunTarget, is_accepted: IsAccepted, among: int) -> Retest:
+    """Run the bug's own plan.  If the bug does not show, go on with the control run and the nearby schedules."""
     own_run = execute(plan, backend=where.backend, subject=where.subject)
     if bug.is_reproduced_by(own_run.verdict):
         return Retest("shows", own_run)
-    # A run that ended cleanly may be unknown only because it has nothing to judge, so the control run decides for it.
+    # If the run has ended without an anomaly, require a pass of the control run in its place.  Its own verdict may be
+    # unknown merely because the fix has left the checkers nothing to judge.
     must_pass = own_run
     if not unexpected_anomalies(plan, own_run.verdict) and ran_to_completion(own_run):
         must_pass = execute(_control_plan(plan), backend=where.backend, subject=where.subject)

@@ -47,7 +47,7 @@ def _estimate_run_size(progress: CampaignProgress) -> _RunSize:
         plan = plan_for(progress.campaign, 0, progress.where, source=progress.campaign.name)
     except BadInput:  # the run itself will report this
         return _RunSize(1, START_AND_STOP_S)
-    load_ns = plan.enough_ns or plan.load_ns
+    load_ns = plan.enough_ns or plan.load_ns  # if a plan has `enough_ns`, its load usually ends at that earlier time
     return _RunSize(plan.cluster.nodes, load_ns / SECOND + START_AND_STOP_S, judges_latency=plan.punctual)
 
 

@@ -103,7 +103,8 @@ class Loop:
         self._refusals: set[str] = set()
         """What the subject has done that the simulator does not support, without numbers."""
         self._identical_reruns = 0
-        """How many runs were made twice, with the same trace.  After a few, the subject is checked less often."""
+        """How many runs were made twice to check determinism, and gave the same trace.  After a few, fewer seeds get
+        this check."""
         self._planned_seeds = min(until.runs, sum(progress.seeds_left for progress in work.campaigns))
         self._batch_start_times: dict[Future[Any], float] = {}
         """When each running batch started, the oldest first."""
@@ -197,9 +198,9 @@ class Loop:
         return progress
 
     def _subject_has_started(self) -> bool:
-        """Return whether some run shows that the subject can start.
+        """Return whether a run of any campaign has shown that the subject can start.
 
-        That counts only in a sweep that names no campaign.  A campaign that the user has named must run itself.
+        Always return False if the user has named the campaigns, because each of those must show that by its own runs.
         """
         return self._ledger.must_test_claims and self._ledger.runs > 0
 
@@ -241,6 +242,7 @@ class Loop:
         return self._make_batch(progress, seeds)._replace(estimate_s=estimate_s)
 
     def _batch_size(self, progress: CampaignProgress, left_s: float) -> int:
+        """Return the number of seeds for the campaign's next batch.  It is 1 until a run of it has been timed."""
         work, result = self._work, progress.result
         if work.inline or self._real or not result.seeds or work.takes_single_seeds(progress):
             return 1
@@ -391,9 +393,10 @@ class Loop:
             self._batches.append(Job(job.progress, seeds, partial(job.call, seeds=seeds), estimate_s=job.estimate_s))
 
     def _is_refused_again(self, progress: CampaignProgress, runs: list[SeedResult]) -> bool:
-        """Remember what the simulator has refused in `runs`, and return whether it has refused the same before.
+        """Return whether the simulator has refused the same thing a second time, and remember the refusals in `runs`.
 
-        Further runs would then only waste time to meet the same refusal.
+        A *refusal* means that the subject did something that the simulator does not support.  If that happens twice,
+        further runs would only waste time to meet it again.
         """
         if not has_virtual_time(progress.where.backend):
             return False

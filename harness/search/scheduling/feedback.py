@@ -87,8 +87,8 @@ class FeedbackScheduler:
         for claim in untested:
             if not claim.optional and running.isdisjoint(claim.runs):
                 needed.update(claim.runs)
-        # The campaign of connection resets adds to other claims, and its faults alone are evidence for none of them.
-        # So it needs another seed only if all its seeds so far were skipped.
+        # The campaign of connection resets has no claim of its own, and only adds evidence to other claims.  So an
+        # untested claim is no reason to run it again.  It gets another seed only if none of its seeds has a verdict.
         resets_have_verdict = ledger.campaigns.get(RESETS_RUN, CampaignTally()).judged
         if RESETS_RUN in running or resets_have_verdict:
             needed.discard(RESETS_RUN)

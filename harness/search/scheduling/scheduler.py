@@ -11,9 +11,9 @@ The first rule that applies decides:
 2. The opening comes before all else: see `opening.py`.
 3. An expensive swarm runs if it is behind its fixed share of the time: see `time_shares.py`.
 4. A swarm runs if the swarms together are behind their share, which is SWARM_SHARE by default.
-5. Otherwise a fixed campaign runs.  Two cases go first: the outage of each role, and a few extra seeds for those
-   campaigns of the opening whose faults the swarms seldom draw.  They use the fixed campaigns' time, so that they do
-   not hold up the swarms.
+5. Otherwise a fixed campaign runs.  First is one that takes down another role of the subject in each seed, until it
+   has had every role.  Next are a few extra seeds for those campaigns of the opening whose faults the swarms seldom
+   draw.  Both use the fixed campaigns' time, so that they do not hold up the swarms.
 
 Within a group, each campaign runs once, in the order of `_FirstRunRank`.  After that, the one with the least time so
 far is next.  For swarms, that time is weighted: see `swarm_weights.py`.
@@ -69,7 +69,8 @@ a promise of that mesh."""
 BYZANTINE_SHARE = 0.65
 """The share of the swarms' time that goes to the bundled swarms with a Byzantine node, if there are any."""
 START_SEED_LIMIT = SeedLimit(20, within_s=2.0)
-"""For the campaign that tests the cluster's start.  All other campaigns begin with the same seed, so start alike."""
+"""For the campaign that tests the cluster's start.  The other campaigns all begin with the same seed, so their first
+runs add no variety to the start."""
 RARE_FAULT_SEED_LIMIT = SeedLimit(5, within_s=1.0)
 """For a campaign of the opening whose fault the swarms seldom draw."""
 EXTRA_SEEDS_SHARE = 0.25
@@ -175,6 +176,7 @@ def _swarm_share(fixed: Sequence[CampaignProgress]) -> float:
 
 
 def _spent_after_opening_s(progress: CampaignProgress) -> float:
+    """Return the campaign's time so far, without its first run if that was a part of the opening."""
     if progress.in_opening:
         return max(0.0, progress.spent_s - progress.first_run_work_s)
     return progress.spent_s
@@ -249,7 +251,8 @@ def _next_in_group(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
     not_begun = [progress for progress in campaigns if not progress.seeds_begun]
     if not_begun:
         return min(not_begun, key=_first_run_rank)
-    # The time includes the next run.  So a campaign with long runs waits until the others have had as much as it will.
+    # Compare the times that the campaigns would have after one more run.  So a campaign with long runs waits until the
+    # others have caught up with that.
     return min(campaigns, key=lambda progress: (progress.spent_s + progress.max_work_s) / weight_of(progress))
 
 

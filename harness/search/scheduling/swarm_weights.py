@@ -29,16 +29,19 @@ DEFAULT_WEIGHT = 1.0
 LOW_WEIGHT = 0.3
 """For a swarm whose seeds differ little, or that gains little from further runs."""
 LIAR_WEIGHT = 4.0
-"""Higher than the default, which twins get, because twins can do only some of what this fault can."""
+"""For the swarm whose Byzantine node forges messages.  Twins can make only some of its attacks, and get the default."""
 BYZANTINE_AMBUSH_WEIGHT = 2.0
 """For an ambush with Byzantine nodes, which attacks view changes."""
 AMBUSH_WEIGHT = 3.5
-"""Its bugs need hundreds of leader changes.  A subject in Python makes a hundred each second, a server only a few."""
+"""For an ambush on a consensus subject in Python.  The bugs that an ambush finds need hundreds of leader changes.  Such
+a subject makes a hundred each second.  A server makes only a few, and so gets LOW_WEIGHT."""
 SCENES_WEIGHT = 3.0
-"""For a server, and for consensus with an adapter.  Their runs are few, and the bugs need many lucky draws."""
+"""For scenes on a server or a consensus subject that has an adapter (the user's client code).  Such a subject gets few
+runs, and its bugs show only with rare timings."""
 PARTIAL_FAULTS_WEIGHT = 1.5
+"""For the campaign `partial-faults`, which works through a list of faults of single links and nodes."""
 PARTIAL_FAULTS_WEIGHT_WITH_ROLES = 12.0
-"""The other swarms are made for clusters of equal nodes, so a subject with several roles needs this one most."""
+"""For `partial-faults` on a subject with several roles.  The other swarms are made for clusters of equal nodes."""
 SLOW_SUBJECT_FACTOR = 0.4
 """Lowers the weight of `partial-faults` for a server or the reference mesh, which have too few runs to spare."""
 LATER_PASS_FACTOR = 0.5

@@ -114,6 +114,7 @@ def run_seed(
         may_check_determinism=_may_check_determinism(campaign, seed, seems_deterministic=seems_deterministic),
     )
     is_single_node_trial = single_node.is_single_node_trial(campaign, where.subject)
+    # If the plan's faults may stop even a correct system, a rule can later skip a run that has too few answers.
     may_stop = why_service_may_stop(plan, where.subject, campaign=campaign)
     cpu_before_s = processor_time()
     try:
@@ -161,7 +162,7 @@ def run_seed(
         result = replace(result, peer_messages=None)
     else:
         result = _with_measurements(result, outcome, where, cpu_s)
-    if compared_s:
+    if compared_s:  # the run has failed, and was compared with the accepted bugs
         result = _with_judgement(result, judgement, outcome)
         # Report the time and the trace of the seed's own plan, and not those of a rerun.
         result = replace(result, wall_s=wall_s, compared_s=compared_s, work_s=work_s, trace_hash=trace_hash)
@@ -244,12 +245,16 @@ def count_result(store: Path, campaign: str, where: RunTarget, result: SeedResul
 
 
 def _may_check_determinism(campaign: Campaign, seed: int, *, seems_deterministic: bool) -> bool:
-    """Return whether this seed may be run twice to compare traces.  `execute` then picks one seed in RERUN_EVERY."""
+    """Return whether this seed may be run twice, to check that both runs have the same trace.
+
+    Of the seeds that may, `execute` reruns only one in RERUN_EVERY, beginning with seed 0.
+    """
     if campaign.fit.opening:
-        # A sweep begins with seed 0 of each of these short campaigns.  Seed 0 is sampled, so all would run twice.
+        # A sweep begins with seed 0 of each of these short campaigns, so every one of them would run twice.
         return False
     if seems_deterministic:
-        # Check one seed in RARE_RERUN_EVERY: the last sampled one, so that a first run is not doubled.
+        # In each block of RARE_RERUN_EVERY seeds, allow only the last one that `execute` would rerun.  The first would
+        # be seed 0, which would double the first run of each campaign.
         return seed % RARE_RERUN_EVERY == RARE_RERUN_EVERY - RERUN_EVERY
     return True
 
@@ -401,7 +406,10 @@ def _with_measurements(result: SeedResult, outcome: Result, where: RunTarget, cp
 
 
 def _advice_on_pace(attempt: Attempt) -> str:
-    """Return the advice to raise `round_s` if the run is unknown only because too few requests were answered, or ""."""
+    """Return advice if the run is unknown only because too few requests were answered, or else "".
+
+    The advice is to raise `round_s` in the subject file, the key by which campaigns are stretched for a slow subject.
+    """
     campaign, subject, outcome = attempt.campaign, attempt.subject, attempt.result
     if outcome.as_expected or outcome.verdict.validity != "unknown" or not lacks_only_answers(attempt):
         return ""

@@ -62,7 +62,10 @@ class LeftOut(msgspec.Struct, frozen=True):
 
 
 class Statement(NamedTuple):
-    """A line of the summary, of the form "topic: words".  Verbose output shows its `reasons` instead, if it has any."""
+    """A line of the summary, of the form "topic: words".
+
+    If it has `reasons`, verbose output prints those lines in its place.
+    """
 
     topic: str
     words: str = ""

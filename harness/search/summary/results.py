@@ -33,7 +33,7 @@ T = TypeVar("T")
 SEEDS_SHOWN = 10
 """The maximum number of entries in a printed list of seeds."""
 ALSO_IN = "; another one in "
-"""If two distinct failures have the same fingerprint, the second is named by the fingerprint, this, and its run."""
+"""Tells two distinct failures with one fingerprint apart.  The second is named FINGERPRINT + ALSO_IN + its run."""
 NO_RUN_ENDED = (
     "no run has ended in the time; a longer --for gives a first verdict. "
     "So does `knhk run CAMPAIGN`, which has no such limit, and also shows whether a node hangs"
@@ -148,7 +148,7 @@ class SweepTotals:
     real_runs: int = 0
     """The number of runs on real nodes."""
     full_runs: int = 0
-    """How many of the `real_runs` had their machine filled by outside load."""
+    """How many of the `real_runs` ran while other programs left the machine no idle CPU."""
     max_clusters: int = 0
     """The greatest number of real clusters that shared a machine."""
 
