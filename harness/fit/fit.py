@@ -1,6 +1,9 @@
 """Turns a campaign into the plan for one seed, subject and backend.  Every run starts with `plan_for`.
 
-The *bundled* campaigns, which come with the harness, were written for the reference mesh in the simulator. *Fitting*
+A *campaign* describes a test, and the *subject* is the system under test.  A *plan* lists each operation and fault of
+one run with its time.  A *sweep* runs many campaigns and seeds, and begins with a few short runs, its *opening*.
+
+The *bundled* campaigns, which come with the harness, were written for the reference mesh in the simulator.  *Fitting*
 adapts them to another subject.  For example, it replaces a data type that the subject lacks, and drops a fault that the
 subject does not claim to tolerate.  Such changes leave notes in `plan.fitted`.
 
@@ -171,8 +174,8 @@ def _draw_for(campaign: Campaign, seed: int, target: RunTarget) -> Draw:
 def _plan_by_kind(campaign: Campaign, seed: int, target: RunTarget, source: str, outline: bool) -> Plan:
     """Make the plan, with extra steps for three special kinds of campaign.
 
-    These are campaigns that test latency budgets, swarms that also get the faults of a claim, and the short runs with
-    which a sweep begins (the *opening*).
+    These are campaigns that test latency budgets, swarms that also get faults which the subject claims to tolerate,
+    and the short runs of a sweep's opening.
     """
     if asks_for_budgets(campaign):
         return _plan_with_budgets(campaign, seed, target, source, outline)
@@ -208,7 +211,7 @@ def _plan_with_budgets(campaign: Campaign, seed: int, target: RunTarget, source:
 def _plan_with_claimed_faults(
     campaign: Campaign, seed: int, target: RunTarget, source: str, outline: bool
 ) -> Plan | None:
-    """Return the plan of a swarm with the extra faults of one claim, such as a lost disk.
+    """Return the plan of a swarm with extra faults that test one claim of the subject, such as surviving a lost disk.
 
     Return None if this seed draws no claim, or if the claim's faults are impossible in this run.
     """
@@ -252,7 +255,7 @@ def _make_plan(campaign: Campaign, seed: int, target: RunTarget, source: str, ou
         plan = _compile_fitted(campaign, seed, target, source, outline)
     else:
         plan = _compile_as_written(campaign, seed, target, source, outline)
-    if campaign.walks_list:
+    if campaign.walks_list:  # the campaign `partial-faults`, whose seeds take their faults from a fixed list
         plan = with_listed_cases(plan, subject, partial(_may_draw, campaign=campaign, plan=plan, target=target))
     if campaign.fit.enabled:
         if not subject.kind.contract:
@@ -261,7 +264,9 @@ def _make_plan(campaign: Campaign, seed: int, target: RunTarget, source: str, ou
             plan = without_unclaimed(plan, subject)
         plan = _drop_untolerated_faults(plan, campaign, subject)
         plan = replace(plan, unsuited=_why_plan_is_unsuited(plan, campaign, subject))
-        needs_exact_load = plan.punctual or campaign.walks_list  # a chain leaves some requests out, and moves others
+        # `with_drawn_chain` drops some requests and moves others.  Runs that measure latency (`punctual`) and runs of
+        # `partial-faults` cannot allow that.
+        needs_exact_load = plan.punctual or campaign.walks_list
         if _resolve_ranges(campaign, seed, source).is_swarm and not needs_exact_load:
             plan = with_drawn_chain(plan)
     plan = _apply_claims(plan, campaign, target)
@@ -278,7 +283,8 @@ def _why_plan_is_unsuited(plan: Plan, campaign: Campaign, subject: Subject) -> s
         or why_no_majority_stays(plan, subject)
         or why_no_quorum_stays(plan, subject)
     )
-    # Each bundled campaign with a roster of voters sends stable writes.  An outline has no operations to show that.
+    # Each bundled campaign with a roster (a fixed list of voters) sends writes that a quorum must confirm.  Test for
+    # the roster and not for these writes, because an outline has no operations.
     if not reason and campaign.is_bundled and plan.cluster.roster:
         return why_no_roster(subject) or ""
     return reason
@@ -292,7 +298,7 @@ def _apply_claims(plan: Plan, campaign: Campaign, target: RunTarget) -> Plan:
     subject = target.subject
     if link_limit(plan.faults) and _can_do("small-frames", plan, target):
         plan = with_link_limit(plan, plan.faults)
-    refused = [name for name in TAKES if name not in subject.takes]
+    refused = [name for name in TAKES if name not in subject.takes]  # kinds of input, such as "long-strings"
     if subject.kind.contract and refused:
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     can_do = partial(_may_draw, campaign=campaign, plan=plan, target=target)
@@ -355,7 +361,10 @@ def _can_do(capability: str, plan: Plan, target: RunTarget) -> bool:
 
 
 def _may_draw(capability: str, campaign: Campaign, plan: Plan, target: RunTarget) -> bool:
-    """Return whether a fault may use this capability: the backend has it, and the subject has not opted out."""
+    """Return whether a fault may use this capability.
+
+    The backend must have it.  In a bundled campaign, the subject file must not have opted out of it, either.
+    """
     if campaign.is_bundled and is_unclaimed(capability, target.subject):
         return False
     return _can_do(capability, plan, target)
@@ -365,8 +374,8 @@ def _drop_untolerated_faults(plan: Plan, campaign: Campaign, subject: Subject) -
     """Drop the optional faults that the subject does not claim to tolerate.
 
     A required fault stays, and the tolerance that it needs goes into `plan.tolerates`.  The plan then cannot run.
-    The same holds for the fault in the short run that tests a tolerance.  That fault is optional only because it may
-    find nothing to hit.
+    Some bundled campaigns exist to test one tolerance.  Their fault is treated as required here: it is optional only
+    because it may find nothing to hit.
     """
     tested = {name for name, claim in TOLERANCES.items() if campaign.is_bundled and campaign.name in claim.runs}
     missing_by_fault = {planned.id: _missing_tolerance(planned, plan, subject) for planned in plan.faults}
@@ -413,7 +422,7 @@ def with_last_writes(plan: Plan) -> Plan:
 
 
 def _compile_as_written(campaign: Campaign, seed: int, target: RunTarget, source: str, outline: bool) -> Plan:
-    """Compile the campaign as it is written.  Only a cluster that the subject file fixes overrides it."""
+    """Compile the campaign as it is written.  If the subject file defines the cluster, that cluster is used."""
     subject = target.subject
     plan = compile_campaign(
         campaign,
@@ -559,7 +568,7 @@ def fault_kinds(plan: Plan) -> dict[str, tuple[str, ...]]:
     for planned in plan.faults:
         if isinstance(planned.fault, Custom):
             kinds[planned.id] = (planned.fault.name,)
-        elif isinstance(planned.fault, ReactiveFault):  # it may never use some of what it needs
+        elif isinstance(planned.fault, ReactiveFault):  # it acts on what it observes, and may not use all its `needs`
             kinds[planned.id] = tuple(map(kind_named, planned.fault.capabilities()))
         else:
             kinds[planned.id] = tuple(dict.fromkeys(map(kind_named, planned.fault.needs())))

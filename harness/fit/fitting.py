@@ -1,5 +1,8 @@
 """Rewrites a campaign so that a subject other than the reference mesh can run it.
 
+A *campaign* describes a test: its cluster, workloads, faults and checks.  The *subject* is the system under test.  The
+*bundled* campaigns, which come with the harness, were written for our own subject, the *reference mesh*.
+
 `harness.fit.fit` creates a `Fitting` for each campaign that has `fit.enabled`, before the campaign is compiled.  Each
 `_fit_*` method adapts one aspect, and most add a note for the user.  For example, a subject that has only registers
 gets the note "register instead of gset, which my-store does not have".
@@ -12,12 +15,15 @@ There are two kinds of change.  `_change` substitutes something equivalent.  `_w
 it also replaces `shows`, the sentence that tells the user what a passed run has shown.
 
 The steps run once, in the order of `Fitting.__init__`, and each sees the result of the earlier ones.  The types come
-early, because most other steps look at the workloads.  The pace comes before every step that sets a time.
+early, because most other steps look at the workloads.  `_fit_pace` scales all times, so it comes before every step that
+sets a time.
 
 Terms used here:
 
 - A *swarm* is the table `[swarm]`, from which the seed draws many short faults.
 - A *capability* is something that the backend can do to this subject, such as "kill-torn" or "latency".
+- A subject *offers* optional requests and reports, such as "leader", which names its current leader.
+- The *heal* is the end of all faults, after which the nodes must recover.
 - A *round* is the time in which the subject replaces a leader, or spreads a write.
 - The *roster* is the list of voters that stable writes and quorum reads need.
 - A subject under the *node contract* (`kind.contract`) was written for this harness, and promises to answer under
@@ -140,6 +146,7 @@ class Fitting:
             return
         candidates = [subject.workloads[type] for type in self._candidate_types(seed)]
         growing = [workload for workload in candidates if workload.grows]
+        # A type `grows` if it can carry large values, and is `owned` if each of its keys belongs to one node.
         if growing and ("long-strings" in subject.takes or all(workload.owned for workload in growing)):
             return
         workloads = tuple(
@@ -149,7 +156,7 @@ class Fitting:
         self._change(f"more writes instead of large ones, which {subject.name} does not take", workloads=workloads)
 
     def _fit_types(self, seed: int) -> None:
-        """Replace each workload type that is no candidate by one of the subject's types.
+        """Replace each workload type that is not in `_candidate_types` by one that is.
 
         The replacement is the suitable type with the fewest workloads so far, so that the run covers many types.
         """
@@ -311,8 +318,9 @@ class Fitting:
     def _default_upkeep(self) -> tuple[Upkeep, ...]:
         """Return the maintenance faults (graceful restarts, operator actions) for a swarm that names none.
 
-        Only a program with an adapter has its own code for them.  If the fault `scenes` is possible, it covers the
-        operator actions, because a swarm could do no more than put a crash right after one.
+        Only a program with an adapter has its own code for them.  The fault `scenes` plays short scripted sequences,
+        which include the operator actions.  If that fault is possible, the swarm gets only restarts, because it could
+        do no more than put a crash right after an operator action.
         """
         if not self._subject.kind.has_adapter:
             return ()
@@ -345,7 +353,7 @@ class Fitting:
     def _fit_wipes(self) -> None:
         """Replace disk wipes by plain kills, if the subject does not claim to survive the loss of a disk."""
         campaign, subject = self.campaign, self._subject
-        if campaign.fit.opening:  # such a short run exists only for its single fault
+        if campaign.fit.opening:  # one of the short runs that begin a sweep, which exists only for its single fault
             return
         faults = tuple(
             replace(spec, disk="keep") if isinstance(spec, KillSpec) and spec.disk == "wipe" else spec
@@ -393,7 +401,7 @@ class Fitting:
             self._change(f"no budget for availability: {reason}", checks=others)
 
     def _restate_shows(self) -> None:
-        """Replace a bundled `shows` by what the checkers demand of this subject, which may be less."""
+        """Rewrite the sentence `shows` to say what the checkers demand of this subject.  A user's sentence stays."""
         campaign = self.campaign
         if campaign.expect.validity != "valid" or has_users_sentence(campaign):
             return
@@ -485,7 +493,10 @@ class Fitting:
             self._weaken("no loss on the network: tcp hides it", network=replace(campaign.network, loss=0.0))
 
     def _fit_deadline(self) -> None:
-        """Raise the deadline for convergence to the subject's `deadline_s`, and to several of its slow rounds."""
+        """Raise the deadline for convergence to the subject's `deadline_s`.
+
+        If the subject's round is longer than a second, the deadline is also at least ROUNDS_TO_RECOVER rounds.
+        """
         cluster, deadline_s = self.campaign.cluster, self._subject.deadline_s
         round_s = self._subject.round_s or 0
         if round_s > 1:
@@ -569,11 +580,12 @@ class Fitting:
     def _fit_availability(self) -> None:
         """Relax the required share of successful requests (`ok_min`), if faults stop nodes.
 
-        In such a run, the share mostly measures how fast the reference mesh writes and restarts.  So the full share
-        applies only to the time without faults (`calm_ok_min`), and only if a required fault stops nodes: optional
-        faults may leave no such time.  Half of the share still applies to the whole run, so that a subject cannot pass
-        by answering nothing.  `info_max` and `start_max_s` were also set for the reference mesh, and fall back to the
-        checker's defaults.
+        In such a run, the share mostly measures how fast the reference mesh writes and restarts.  So:
+
+        - The whole run needs only half of the share.  That still keeps a subject from passing by answering nothing.
+        - The time without faults needs the full share (`calm_ok_min`).  This is set only if a required fault stops
+          nodes, because optional faults may leave no such time.
+        - `info_max` and `start_max_s`, which were also set for the reference mesh, fall back to the checker's defaults.
         """
         if self._subject.needs_majority:
             self._drop_availability("a system that needs a majority must refuse at times")

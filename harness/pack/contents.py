@@ -1,6 +1,7 @@
 """The summary of a packed folder: what it contains, what was left out, and what may be wrong with it.
 
-`folder.write_folder` returns a `Contents`.  `knhk pack` prints it for the sender, and `readme` turns it into the bug
+With `knhk pack`, one user (the *sender*) writes a folder from which another (the *recipient*) can replay a failed run.
+`folder.write_folder` returns a `Contents`.  The command prints it for the sender, and `readme` turns it into the bug
 report for the recipient.
 """
 

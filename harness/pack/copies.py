@@ -1,7 +1,10 @@
 """Copies the files of a subject into a packed folder, and removes secrets and the sender's paths from them.
 
-`folder` creates one `FileCopier`, which works in two phases.  All secrets must be known before anything is written,
-because a secret that is found in one file is redacted in all of them.
+`knhk pack` writes a *packed folder*, with which someone else can replay a failed run.  The *sender* is the user who
+packs it, and the *subject* is the system under test.
+
+The module `folder` creates one `FileCopier`, which works in two phases.  All secrets must be known before anything is
+written, because a secret that is found in one file is redacted in all of them.
 
 1. The constructor reads the files, and collects the secrets in them, in the environment and in the run's logs.
 2. `write_subject` writes the copies.  `sanitize` and `sanitize_json` then clean the run's logs and history.
@@ -223,17 +226,22 @@ class FileCopier:
             record_collisions(self._secrets, texts, self._plan)
 
     def _redact(self, text: str, source: str, counts: Callable[[str, Hit], bool]) -> str:
-        """Return the redacted text of the file `source`.  A mere piece of a secret is redacted only if it `counts`."""
+        """Return the redacted text of the file `source`.
+
+        If the text has only a piece of a secret, `counts(text, piece)` decides whether that piece is redacted.
+        """
         return self._secrets.hidden(text, counts=counts, hits=hits_to_redact(self._secrets, text, source))
 
     def _stand_in_line(self, variable: Variable, file: Path, subject: Subject) -> str:
         """Return the line for one variable in the stand-in of an env file.
 
-        The whole value is redacted unless it reveals nothing new.  In a file given to `--include`, only secrets are.
+        The whole value is replaced by a placeholder, unless the folder reveals its words anyway.  In a file given to
+        `--include`, only the secrets within a value are replaced.
         """
         name, value, raw_value = variable
         redacted = redact_value(self._secrets, name, value)
-        if value in self._secrets.also_names and redacted == value:  # here it means the name, as in ROLE=admin
+        # A password such as "admin" may also be an ordinary name in the project.  In ROLE=admin, it is that name.
+        if value in self._secrets.also_names and redacted == value:
             return f"{name}={raw_value}\n"
         if value not in self._secrets.found:
             if file in self._required.included or reveals_nothing_new(redacted, self._public_words):
@@ -288,7 +296,7 @@ class FileCopier:
     def sanitize(self, text: str, trial_folder: Path | None = None) -> str:
         """Return a log line or a message without secrets, and with its paths relative to the folder.
 
-        `trial_folder` is where the folder was during the trial replay, whose logs contain that path.
+        `knhk pack` tests the folder with a replay.  `trial_folder` is its path then, which the replay's logs contain.
         """
         replacements = {str(trial_folder): ""} if trial_folder else {}
         replacements |= {str(self._base): f"{SUBJECT}/", str(Path.home()): "~/"}

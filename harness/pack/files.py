@@ -1,5 +1,8 @@
 """Finds the files of the sender's project that are needed to replay a run.  This is the first step of `knhk pack`.
 
+The *sender* is the user who packs the run for someone else.  The *subject file* describes the system under test, and
+the *plan* lists the run's operations, faults and checks.
+
 A project may be large and private, so a file is taken only if something refers to it.  The search follows these
 references, starting from the subject file and the plan:
 
@@ -78,7 +81,10 @@ class RequiredFiles:
         self.included = [Path(os.path.normpath(path.parent.resolve() / path.name)) for path in included]
         self._project_roots = [self.root]
         self._container_files: list[Path] = []
-        """The files that containers get.  They join `files` last, because `_add_file` skips what is already there."""
+        """The files that a container's build or mount uses.  The references in them are not followed.
+
+        They join `files` last.  Otherwise `_add_file` would skip one that other code needs too, and miss its imports.
+        """
         self.privacy = Privacy(self.root, self.included, self._is_in_project)
         self.privacy.allowed.update(_programs_named_by(subject, programs))
         self._add_plan_modules(plan, subject, run)
@@ -139,8 +145,9 @@ class RequiredFiles:
     def _add_compose(self, config: dict[str, Any], compose_files: Sequence[Path]) -> None:
         """Add the env files, build inputs and mounts of a compose project.  `config` is its resolved form."""
         builds = [Build(service["build"]) for service in config.get("services", {}).values() if service.get("build")]
-        in_yaml = [file for file in self.files if file.suffix in (".yaml", ".yml")]  # it may include these
-        for file in env_files_of({*compose_files, *in_yaml}, compose_files[0].parent):
+        # A compose file may include any of these YAML files, which may name further env files.
+        yaml_files = [file for file in self.files if file.suffix in (".yaml", ".yml")]
+        for file in env_files_of({*compose_files, *yaml_files}, compose_files[0].parent):
             if self._is_in_project(file):
                 self.env_files.add(file)
             else:

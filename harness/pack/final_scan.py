@@ -3,7 +3,7 @@
 The earlier steps redact each file as they write it.  This scan is the safety net, whichever step wrote a file:
 
 - `redact_remaining` replaces each known secret that is left, and deletes a file that has one but cannot be edited.
-- `list_possible_secrets` returns whatever is still suspicious, for the sender to review.
+- `list_possible_secrets` returns whatever is still suspicious, for the user (the *sender*) to review.
 
 A known secret is also found in Base64, in hexadecimal, escaped for a URL, JSON or HTML, and truncated.  Each such match
 is a `Hit`, which covers either the whole secret or a piece of it.
@@ -28,7 +28,7 @@ from harness.support.secret_values import Secrets
 
 PRIVATE_KEY = re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----\s+[\w+/:-]{7}")
 PRIVATE_KEY_CHARS_MIN = 256
-"""A secret this long is taken for a private key.  A piece of it proves nothing: its certificate has some, too."""
+"""A secret this long counts as a private key.  A piece of it is no leak, because its certificate has such pieces."""
 CERTAIN_CHARS_MIN = 8
 """A shorter secret may occur in a large file by chance."""
 TRUNCATED_CHARS_MIN = 10

@@ -1,5 +1,8 @@
 """Writes the folder of `knhk pack`: one failed run, the files needed to replay it, and a bug report.
 
+One user, the *sender*, packs the folder so that another can reproduce the failure.  Secrets are redacted.  For a
+simulated run, a *trial* replay of the folder then tests that the failure still occurs.
+
 `write_folder` is the entry point, and `_Packer.write` has the steps.  The folder is built under a temporary name and
 renamed at the end.  So an error or an interrupt never leaves a partial folder, which might still contain secrets.
 """
@@ -55,7 +58,7 @@ RUN_BYTES_MAX = 512 << 20
 
 
 def write_folder(run: Path, folder: Path, included: Sequence[Path] = ()) -> Contents:
-    """Pack the smallest schedule of `run` into the new `folder`, or the run itself if it was not shrunk.
+    """Pack `run` into the new `folder`.  If the run was shrunk, pack the smallest failing run that was found instead.
 
     `included` has the paths that may be packed even if Git ignores them.  Raises BadInput.
     """
@@ -88,8 +91,8 @@ class _Packer:
 
     def __init__(self, run: Path, included: Sequence[Path]) -> None:
         self._run, self._included = run, included
-        plan, self._where, _ = read_replay(run, backend=None, subject=None)
-        subject = self._where.subject
+        plan, self._target, _ = read_replay(run, backend=None, subject=None)
+        subject = self._target.subject
         verdict = read_verdict(run)
         anomalies = targets(failing_anomalies(verdict), verdict)
         require(bool(anomalies), str(run), "", "this run has found no anomaly, so there is no failure to pack")
@@ -100,23 +103,23 @@ class _Packer:
             plan = replace(plan, expect=Expect())
         self._stored_programs = read_header(run / HISTORY).programs
         self._build_problem = self._build_images()
-        self._programs = programs_on(self._where.backend, plan, subject)
+        self._programs = programs_on(self._target.backend, plan, subject)
         self._secrets = secrets_in(subject, start_commands(subject, plan.cluster.nodes))
         self._secrets.find_in_table({"plan": msgspec.to_builtins([*plan.faults, *plan.checks])}, PLAN)
         self._plan = plan
 
     def _build_images(self) -> str:
         """Build the images for the trial replay from the sources that will be packed.  Return the error, or ""."""
-        if has_virtual_time(self._where.backend):
+        if has_virtual_time(self._target.backend):
             try:
-                build_for(self._where.subject, archives=True)
+                build_for(self._target.subject, archives=True)
             except BadInput as error:
                 return str(error)
         return ""
 
     def write(self, folder: Path, scratch: Path, name: str) -> Contents:
         """Fill `folder`, which will be renamed to `name`.  The trial replay stores its run in `scratch`."""
-        subject = self._where.subject
+        subject = self._target.subject
         required = RequiredFiles(self._plan, subject, self._programs, self._run, self._included)
         plan_text = encode_plan(self._plan).decode()
         copier = self._copier = FileCopier(required, subject, self._secrets, _run_files(self._run), plan_text)
@@ -134,7 +137,8 @@ class _Packer:
         _write_json(folder / PACK, packed)
 
         withheld = {path: why for path, why in required.privacy.withheld.items() if copier.is_missing(path)}
-        # The report names only those withheld files that the packed code names anyway.
+        # Withheld files are those that were kept out as private, for example because Git ignores them.  The report
+        # names only those that the packed code names anyway.
         withheld_by_name = {copier.display_path(path): why.reason for path, why in withheld.items() if why.is_named}
         # A value without a placeholder comes from an env file that was left out, and may still be private.
         exports = {name: value if value != copier.variables[name] else None for name, value in variables.items()}
@@ -163,7 +167,7 @@ class _Packer:
 
     def _run_trial(self, folder: Path, scratch: Path, variables: dict[str, str]) -> Trial:
         """Replay a simulated run from the folder.  If that reproduces the failure, pack the new run instead."""
-        if self._build_problem or not has_virtual_time(self._where.backend):
+        if self._build_problem or not has_virtual_time(self._target.backend):
             return Trial(self._build_problem)
         say("replaying the copy", file=sys.stderr)
         trial = run_trial(folder, self._anomalies, scratch, variables | self._compose_name_variable(), TRIES_BUDGET_S)
@@ -176,7 +180,7 @@ class _Packer:
 
     def _metadata(self, folder: Path, trial: Trial, files: list[str]) -> Packed:
         """Return the content of pack.json.  The digests of `files` tell a replay when to rebuild the images."""
-        project = self._where.subject.compose_project
+        project = self._target.subject.compose_project
         builds_images = project is not None and bool(builders(project))
         return Packed(
             harness=versions()["knhk-harness"],
@@ -206,7 +210,7 @@ class _Packer:
                 copy.writelines(self._sanitized_lines(run / name, plan, folder))
 
     def _sanitized_lines(self, file: Path, plan: Plan, folder: Path) -> Iterator[bytes]:
-        """Yield the content of a run's file for the folder.  A history gets a new header, and loses any torn line."""
+        """Yield the content of a run's file for the folder.  A history gets a new header, and no truncated line."""
         with file.open("rb") as stream:
             if file.suffix == ".json":
                 yield self._copier.sanitize_json(stream.read(), folder)
@@ -223,8 +227,8 @@ class _Packer:
         Compose names a project after its directory, and a built image after the project.  The packed copy is in another
         directory, but an exact replay needs the same images.
         """
-        project = self._where.subject.compose_project
-        if project is None or not has_virtual_time(self._where.backend):
+        project = self._target.subject.compose_project
+        if project is None or not has_virtual_time(self._target.backend):
             return {}
         return {"COMPOSE_PROJECT_NAME": project.name}
 
@@ -232,8 +236,8 @@ class _Packer:
         """Return the header of the history, with the packed plan and subject file and with the programs' versions."""
         header = read_header(history)
         subject = header.subject
-        if subject is not None and self._where.subject.file is not None:
-            file = self._copier.packed_path(self._where.subject.file)
+        if subject is not None and self._target.subject.file is not None:
+            file = self._copier.packed_path(self._target.subject.file)
             subject = replace(subject, file=file, in_project=file)
         programs = list(map(with_version, header.programs or self._programs))  # older releases recorded none
         return replace(header, subject=subject, programs=programs, plan=msgspec.to_builtins(plan))

@@ -8,7 +8,7 @@ A test password is often an ordinary word, such as "node" or "admin".  Redacting
 So `record_collisions` first finds the secrets that also occur as a *name*: an identifier outside of strings and
 comments, a key in a config file, a part of a file name, or a keyword of the plan.  `hits_to_redact` then selects only
 those occurrences of such a secret that the secret search would report on their own, such as the one after `PASSWORD =`
-or one in a URL.  The other occurrences stay, and `final_scan` lists them for the sender.
+or one in a URL.  The other occurrences stay, and `final_scan` lists them for the user to review.
 
 Languages are parsed only roughly, with regular expressions.  To keep a parsing mistake from leaking a real secret, a
 value that looks random is never taken for a name.

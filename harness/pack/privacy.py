@@ -1,6 +1,6 @@
-"""Decides which files may leave the sender's project, and records those that are withheld.
+"""Decides which of the user's files `knhk pack` may copy into a bug report, and records those that are withheld.
 
-`files` asks here before it adds a file to a packed folder.  A file is withheld if Git ignores it, or if it is a
+The module `files` asks here before it adds a file to the report.  A file is withheld if Git ignores it, or if it is a
 symbolic link to an ignored file or to a place outside the project.  In a mounted build context, .dockerignore applies,
 too.  The user overrules all this by naming the file or one of its parents, for example with `--include`.
 """

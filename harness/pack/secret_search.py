@@ -1,7 +1,9 @@
 """Finds the secrets in the files, variables and logs that go into a packed folder.
 
-`copies` calls the `find_in_*` functions before it writes anything.  They add each secret to a `Secrets`, which then
-redacts it in every file.  `final_scan` calls the `possible_secrets_*` functions on the redacted files.
+`knhk pack` writes that folder, so that its user (the *sender*) can give a failed run to someone else.
+
+The module `copies` calls the `find_in_*` functions before it writes anything.  They add each secret to a `Secrets`,
+which then redacts it in every file.  `final_scan` calls the `possible_secrets_*` functions on the redacted files.
 
 A value is judged by its name and by how it looks:
 
@@ -134,7 +136,7 @@ def find_in_private_file(secrets: Secrets, text: str, source: str) -> None:
 
 
 def find_in_withheld(secrets: Secrets, withheld: Mapping[Path, Withheld], packed_text: str) -> None:
-    """Add the secrets of the ignored files.  These are not packed, but the sender's run may have logged their secrets.
+    """Add the secrets of the files that Git or Docker ignores.  They are not packed, but the logs may quote them.
 
     An ignored file may also be build output, with lines like `token: string`.  So a value that also occurs in
     `packed_text`, the text of all packed files, counts only if it looks random.

@@ -1,10 +1,10 @@
 """Replays a newly packed folder as its recipient will, to check that it reproduces the failure.
 
-`folder` calls `run_trial` for each simulated run.  The replay runs in a child process, which executes this module.  The
-packing process has already imported the sender's modules, so it would not notice if the folder lacked one of them.
+`knhk pack` calls `run_trial` for each simulated run.  The replay runs in a child process, which executes this module.
+The packing process has already imported the user's modules, so it would not notice if the folder lacked one of them.
 
 If the replay fails as expected, the child also runs the schedule with other seeds, and counts how many of them fail.
-`tries` explains how a later replay uses that baseline to judge a fix.
+The module `tries` explains how a later replay uses that baseline to judge a fix.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ TERMINATE_GRACE_S = 30
 class Trial(msgspec.Struct, frozen=True):
     """The result of a trial replay.
 
-    If it reproduced the failure, `trace_hash` is set, and `failed_tries` of `tries` other seeds failed, too.
-    Otherwise `problem` says what happened instead.
+    If it reproduced the failure, `trace_hash` is set.  `tries` is then the number of other seeds that were run, and
+    `failed_tries` is how many of them failed, too.  Otherwise `problem` says what happened instead.
     """
 
     problem: str = ""

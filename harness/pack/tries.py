@@ -1,8 +1,9 @@
 """Checks a fix by running the schedule of a failure again with other seeds.
 
 Any change to a program shifts its threads and its elections, so the stored seed may pass although the bug is still
-there.  `knhk replay` therefore follows a pass of another build with *tries*.  A try keeps the steps and their times,
-but changes the seed.  The tries also renumber the nodes, because the seed decides which node leads.
+there.  So if `knhk replay` passes with a changed program, it continues with *tries*.  A try keeps the *schedule*, which
+is the operations and faults with their times, but changes the seed.  The tries also renumber the nodes, because the
+seed decides which node leads.
 
 What passing tries prove depends on how often the buggy build fails them.  `knhk pack` measures that *baseline*, and
 stores it in the folder.  For example, if 2 of 12 tries failed, the buggy build would pass 17 tries with a probability

@@ -14,6 +14,8 @@ counters are fetched just before each kill or pause.
 
 Terms:
 
+    plan        all operations and faults of one run, with their times
+    load        the operations that clients send
     contract    the HTTP API that a node offers to the harness (docs/reference/node-contract.md)
     offers      the optional parts of that API that the subject (the system under test) has, such as "events"
     ticks       histograms of how long each phase of a node's work took
@@ -89,7 +91,7 @@ IN_FLIGHT_MAX = 10_000
 VIOLATIONS_MAX = 10
 """The maximum number of contract violations that are recorded for each node."""
 DRIFTS_MAX = 1_000_000
-"""The maximum number of samples for `RealBackend.drift`."""
+"""The maximum number of recorded *drifts*: the times by which callbacks and faults came later than planned."""
 
 
 class RealBackend:
@@ -225,7 +227,7 @@ class RealBackend:
         self._spawn(self._poll_nodes())
         self._spawn(self._detect_starvation())
         self._spawn(self._poll_memory())
-        if self._plan.punctual:
+        if self._plan.punctual:  # the run measures latency
             self._spawn(self._detect_stalls())
         self._spawn(self._faults.prepare(self._plan.faults))
         if self._has_ticks:
@@ -292,6 +294,7 @@ class RealBackend:
         answer = await self._control.invoke(node, ask)
         self._run.outcomes[node, is_served(ask, answer)] += write_count
         if ask.action == RECOVER and answer.value is not None:
+            # The answer is a list of nodes.  Restart the crashed nodes, and remove them from that list.
             answer = Answer("ok", sorted({*answer.value} - await self._restart_crashed()))
         if not self._stopped:
             if answer.breaks_contract:
@@ -682,7 +685,7 @@ class RealBackend:
             )
 
     def _note_fault_state(self, planned: PlannedFault, *, in_force: bool) -> None:
-        """Note that a fault has started or ended.  Read the ticks when a period with faults begins or ends."""
+        """Note that a fault has started or ended.  Read the ticks if it is the first to start, or the last to end."""
         is_new_period = self._tick_reader.note_fault_state(planned.id, in_force=in_force)
         if is_new_period and self._checks_ticks:
             self._spawn(self._read_ticks())

@@ -41,9 +41,9 @@ def handled_capabilities(fault_kinds: Iterable[type[BaseFault]]) -> set[str]:
 def real_support(backend: str, plan: Plan, subject: Subject, more: Iterable[str], against: Support) -> Support:
     """Return a table of each capability and the reason why it is not available, or None if it is.
 
-    This is for backends whose links go through a relay (a proxy that injects link faults).  `more` names the backend's
-    optional capabilities, and `against` has its own reasons.  In a reason, {faults} is a placeholder for words such as
-    "skew faults".
+    This is for backends whose links go through a relay (a proxy that injects link faults).  `more` names the
+    OPTIONAL_CAPABILITIES that the backend has, and any others that it adds.  `against` has the backend's own reasons
+    why capabilities are not available.  In a reason, {faults} is a placeholder for words such as "skew faults".
     """
 
     def lacks_offer(offer: str) -> str | None:

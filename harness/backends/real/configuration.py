@@ -130,7 +130,7 @@ def write_configuration(
     if cluster.limits != NodeLimits():
         config["limits"] = msgspec.to_builtins(cluster.limits)
     if cluster.roster:
-        members = [files.agent for files in nodes]
+        members = [node.agent for node in nodes]
         config["roster"] = {**signed_roster(authority, network, cluster.faulty, members)}
         config["roster"]["gate_local_writes"] = cluster.gate_local_writes
     path = directory / CONFIG

@@ -81,7 +81,7 @@ class ContractControl(NodeControl):
         return None
 
     def agents(self) -> list[str]:
-        return [files.agent for files in self._keys.nodes]
+        return [node.agent for node in self._keys.nodes]
 
     def address(self, instance: int) -> tuple[str, str]:
         """Return the address ("host:port") of the instance's control API, and its bearer token."""
@@ -102,8 +102,8 @@ class ContractControl(NodeControl):
         is_stranger = replaces_node and not is_impostor
         keys = self._foreign_keys if is_stranger else self._keys
 
-        # If the subject is a Python class that we host, agent ids serve as addresses.  So a stranger keeps the
-        # members' ids there, and differs by its "name".
+        # A hosted subject is a Python class that runs in our wrapper, and it addresses its peers by their ids.  So a
+        # stranger keeps the ids of the real cluster, and gets its foreign id only in the extra key "name".
         is_hosted = self._machines.subjects[instance].kind.hosted
         credentials = list(self._keys.nodes if is_hosted else keys.nodes)
         agent, seed = credentials[node].agent, credentials[node].seed

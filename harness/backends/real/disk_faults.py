@@ -102,10 +102,11 @@ class OnDisks(Handler):
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
-        self._exits: Counter[str] = Counter()
-        self._reported_before: dict[str, int] = {}
-        self._writes_before: dict[str, int] = {}
-        # fault -> node whose image is full, but whose writes are not forced to fail -> the writes that it served before
+        self._exits: Counter[str] = Counter()  # fault -> how many nodes have exited because of it
+        self._reported_before: dict[str, int] = {}  # fault -> `_reported_failures` at its start
+        self._writes_before: dict[str, int] = {}  # fault -> the part of `_failed_writes` that it has not caused
+        # For each fault, the nodes whose disk image is full, but whose writes are not yet forced to fail.  Each has
+        # the number of client writes that it had served when its image was filled.
         self._only_full: dict[str, dict[int, int]] = {}
 
     async def inject(self, name: str, fault: Disk) -> Proof:
@@ -128,7 +129,11 @@ class OnDisks(Handler):
         return {"disks": len(fault.nodes), "filled": len(only_full)}
 
     def _failed_writes(self, fault: Disk) -> int:
-        """Return how many client writes of the whole run would count as failed on the fault's nodes."""
+        """Return the running total of the client writes that count as effects on the fault's nodes.
+
+        The class docstring says which writes count.  The total covers the whole run, so only its growth under the
+        fault matters.
+        """
         if not self.run.subject.kind.contract:
             return sum(self.run.outcomes[node, False] for node in fault.nodes)
         return sum(self.run.writes[node] for node in fault.nodes)
@@ -198,10 +203,10 @@ class OnDisks(Handler):
                     await self.machines.fill_disk(node, full=False)
                     await self.machines.fail_writes(node, failing=False)
             except HostError:
-                await self._wait_until_settled(name, node)
+                await self._wait_until_serving_or_down(name, node)
                 if not self.states.is_dead(node):
                     raise
-            await self._wait_until_settled(name, node)
+            await self._wait_until_serving_or_down(name, node)
             if restart and faults == {name}:
                 await self.states.kill(name, node, wipe=False)
             faults.discard(name)
@@ -209,7 +214,7 @@ class OnDisks(Handler):
 
         await self.states.undo_each(fault.nodes, restore_writes)
 
-    async def _wait_until_settled(self, name: str, node: int) -> None:
+    async def _wait_until_serving_or_down(self, name: str, node: int) -> None:
         """Wait until the node serves again or has exited.  It may still be reacting to a write that has just failed."""
         deadline = time.monotonic() + EXIT_TIMEOUT_S
         while (

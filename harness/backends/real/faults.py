@@ -136,7 +136,8 @@ class RealFaults:
         if planned.id in self._start_errors:
             done({}, f"was never in force: {self._start_errors[planned.id]}")
             return
-        if self._link_starts:  # a node must not restart, nor a link open, ahead of a link fault that began earlier
+        # Ending this fault may restart a node or open a link.  Link faults that began earlier must be in force by then.
+        if self._link_starts:
             await asyncio.wait(self._link_starts)
         try:
             evidence = await self._handler(planned).lift(planned.id, planned.fault)

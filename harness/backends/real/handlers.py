@@ -66,7 +66,7 @@ from harness.support.errors import HostError
 
 
 class OnLinks(Handler):
-    """Delays, disturbs or partitions links with toxics on the relay."""
+    """Adds latency, loss and the like to links, or partitions them, with toxics on the relay."""
 
     def __init__(self, context: HandlerContext) -> None:
         super().__init__(context)
@@ -181,7 +181,7 @@ class OnPauses(Handler):
     async def lift(self, name: str, fault: Pause) -> Proof:
         frozen = sum(await asyncio.gather(*map(self.states.stands_still, fault.nodes)))
         await self.clean_up(name, fault)
-        # Pausing a node that another fault has kept dead all the time is no effect.
+        # A node that another fault has kept dead throughout the pause is not a hit.
         dead_throughout = sum(map(self.states.is_held, self._dead_at_start.pop(name)))
         return {**node_proof(fault.nodes, frozen), "bites": frozen - dead_throughout}
 
@@ -190,9 +190,9 @@ class OnPauses(Handler):
 
 
 class OnPausedHolders(Handler):
-    """Handles the pause of a client that holds a lock, for which there is nothing to do.
+    """Handles the fault that pauses a client while it holds a lock.  This handler has nothing to do.
 
-    Under the node contract, the clients run inside the harness, and already send nothing during their pause.
+    For nodes with our HTTP API, the clients run inside the harness, and already send nothing during their pause.
     """
 
     async def inject(self, name: str, fault: PauseHolder) -> Proof:
@@ -213,7 +213,7 @@ class OnKills(Handler):
 
         keep            nothing happens
         wipe            the disk must be empty at the restart
-        lose-unsynced   a power loss: a test write that was not synced must be gone.  Only some machines can do this,
+        lose-unsynced   a power loss: a test write that was not synced must be gone.  Only some backends can do this,
                         and they also watch whether the subject uses its disk at all
         any other       a file is damaged, and must really have changed
     """
@@ -341,7 +341,7 @@ class OnSkews(Handler):
 
 
 class OnByzantine(Handler):
-    """Makes nodes follow a Byzantine strategy.  The evidence is the nodes' own count of their lies.
+    """Makes nodes misbehave according to a Byzantine strategy.  The evidence is the nodes' own count of their lies.
 
     On a paused node, the strategy begins or ends when the node resumes.
     """

@@ -111,7 +111,10 @@ class Network(ABC):
             await asyncio.to_thread(self._set_silent, node, silent=True)
 
     async def before_start(self, instance: int) -> None:
-        """Undo `silence` for the address at which the instance is about to start."""
+        """Undo `silence` for the address at which the instance is about to start.
+
+        `seat` is the instance that owns this address: the instance itself, or the node that a stranger replaces.
+        """
         if (seat := self._seat(instance)) in self._silent:
             self._silent.remove(seat)
             await asyncio.to_thread(self._set_silent, seat, silent=False)
@@ -196,7 +199,7 @@ class NodeControl(ABC):
     def ends_run(self) -> bool:
         """Return whether the run should end early, because a node has failed and the rest would show nothing more.
 
-        Raises CannotFollow if the nodes do more than the harness can carry out.
+        Raises CannotFollow if the subject has done something that this backend cannot carry out.
         """
         return False
 

@@ -76,7 +76,7 @@ class LinkProof(Protocol):
 
 
 class CountedProof:
-    """Observes a fault on UDP links, by the relay's counters for the toxics of this fault."""
+    """Observes a fault on UDP links.  The relay counts the effects of each *toxic*, a rule that a fault has added."""
 
     def __init__(self, relay: ToxiproxyServer, name: str, fault: Cut | Link) -> None:
         self._relay = relay
@@ -133,11 +133,11 @@ class ObservedProof:
         self._interference = others or Interference(lambda node: False)
         self._before: dict[Edge, dict[str, Any]] = {}  # the reports just before the fault
         self._begun_ns = 0
-        self._blocked_before: set[Edge] = set()  # links that another fault was blocking at that time
-        self._overlapped: set[Edge] = set()  # links on which another fault has acted meanwhile
+        self._blocked_before: set[Edge] = set()  # links that another fault was blocking just before this one
+        self._overlapped: set[Edge] = set()  # links on which another fault has acted during this one
         self._hidden_ns: dict[Edge, int] = {}  # when another fault last hid this one
         self._shown: dict[Edge, bool | None] = {}  # whether the link showed the fault; None if it could not tell
-        self._visible_ns: dict[Edge, int] = {}  # for how long the fault had been visible at that poll
+        self._visible_ns: dict[Edge, int] = {}  # how long no other fault had hidden this one, when `_shown` was set
         self._first_reports: dict[Edge, _Report] = {}  # the first report under the fault
         self._unaffected: set[Edge] = set()  # links with an echo that the fault should have prevented
 
@@ -156,7 +156,7 @@ class ObservedProof:
         for link in self._before:
             if link in self._blocked_before:
                 self._interference.baseline_round_trips_ns.setdefault(link, 0)
-            self._is_hidden(link)  # only for its notes about other faults
+            self._is_hidden(link)  # called only to update `_hidden_ns` and `_overlapped`
 
     async def learn_round_trips(self) -> None:
         """Measure the normal round trips several times, long before the fault.
@@ -187,7 +187,11 @@ class ObservedProof:
             await self._poll()
 
     async def evidence(self) -> Proof:
-        """Return the proof: "bites" links have shown an effect, and "of" links should have."""
+        """Return the proof, whose keys count links.
+
+        "bites" is the number that have shown an effect, and "of" is the number that should have.  "bit" is "bites",
+        but at most "of".
+        """
         await self._poll()
         shown = [result for result in map(self._result, self._fault.links) if result is not None]
         expected = self._fault.shows_on(len(shown))

@@ -81,7 +81,7 @@ class Machines(ABC):
         return f"{INSTANCE_KINDS[kind]}{node}"
 
     def stored_folder(self, instance: int) -> str:
-        """Return the name of the instance's folder in a stored run: the name from its role, if it has one."""
+        """Return the name of the instance's folder in a stored run.  If the nodes have roles, it is named by role."""
         names = names_of(self.plan.roles)
         return names[instance] if instance < len(names) else self.folder(instance)
 
@@ -162,8 +162,8 @@ class Machines(ABC):
     async def lose_power(self, node: int) -> bool:
         """Drop all data that the dead node has not synced.  Return whether that has worked.
 
-        The evidence is that a test write without a sync is gone.  If the plan spares the disks, do nothing, and return
-        True.
+        The evidence is that a test write without a sync is gone.  If the plan says that power losses leave the disks
+        intact (`spares_disks`), do nothing, and return True.
         """
         raise HostError("these nodes have no disks of their own")
 

@@ -144,7 +144,10 @@ class NodeStates:
         await self._before_kill(node)
 
     async def restart_stopped(self, node: int) -> None:
-        """Restart a node that has exited because of a skew.  First correct the clocks that lifted skews left wrong."""
+        """Restart a node that has exited because of a skew.
+
+        A skew in the mode "step" leaves clocks wrong after it has ended.  Those clocks are corrected first.
+        """
         self.skew_stops.note_stop(node)
         await self.for_each([node], partial(self.hold_ended, STOP_UNDER_SKEW))
         await asyncio.sleep(RESTART_NS / 1e9)
@@ -163,7 +166,7 @@ class NodeStates:
         return self.is_held(node) or self.is_dead(node)
 
     def lost_skew(self, fault: str) -> str | None:
-        """Return one line if a node that `fault` released did not show a skew that was in force, or else None."""
+        """Return an error message if a node ran again after `fault`, and its clock lacked a skew.  Otherwise None."""
         return self._lost_skews.get(fault)
 
     async def for_each(self, nodes: Sequence[int], action: NodeAction, *, running: bool = False) -> None:
@@ -189,7 +192,10 @@ class NodeStates:
                 raise result
 
     async def undo_each(self, nodes: Sequence[int], action: NodeAction, *, running: bool = False) -> None:
-        """Like `for_each`, but ignore the errors of nodes that have exited by themselves."""
+        """Like `for_each`, but ignore the errors of nodes that have exited by themselves.
+
+        Handlers mostly use this to undo a fault, because a node may have crashed under that fault.
+        """
 
         async def run_unless_exited(node: int) -> None:
             try:
@@ -254,7 +260,7 @@ class NodeStates:
             self._deaths[node] = Death(life, await self._is_silent(node), wipe)
 
     def death_was_observed(self, node: int) -> bool:
-        """Return whether the node was seen to die and to restart.  Each restart is only reported once.
+        """Return whether the node was seen to die and to restart.  Only the first call after a restart sees it.
 
         If a fault still holds the node dead, it is enough that its death was observed.
         """
@@ -341,6 +347,6 @@ class NodeStates:
         await self.observe_clock(node)
 
     async def observe_clock(self, node: int) -> None:
-        """Check whether the node's clock shows its skews, unless a fault holds the node."""
+        """Read the node's clock, so that `clocks` notes which skews it shows.  Skip a dead or paused node."""
         if not self.is_held(node):
             await self.clocks.observe(node)

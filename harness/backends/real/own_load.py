@@ -38,7 +38,7 @@ from harness.support.scheduler import ThreadTimes, thread_times
 OWNER = "KNHK_HARNESS_OWNER"
 """The environment variable that marks each process of a run.  Its value begins with the harness's process id."""
 DEMAND_MIN = 1 - IDLE_MIN
-"""The minimum demand, per CPU, of a run that fills the machine."""
+"""The minimum share of the CPU time that a run which fills the machine would have used, had it never waited."""
 SHARE_MIN = 0.75
 """The minimum share of the CPU time that such a run has really used."""
 CPU_BOUND_SHARE = 0.7
@@ -137,7 +137,7 @@ class OwnLoad:
         self.processors: set[int] = set()
         """The CPUs on which any process of the run may be scheduled."""
         self._containers = containers
-        self._members = {os.getpid(): psutil.Process()}
+        self._members = {os.getpid(): psutil.Process()}  # the processes of the run, by process id
         self._examined: dict[int, int] = {}  # process id -> the number of scans that have seen it
         self._readings = deque([(now, self.read())], maxlen=READINGS)
         self._fills = False
@@ -187,7 +187,7 @@ class OwnLoad:
                         self._members[pid] = process
 
     def _belongs_to_run(self, process: psutil.Process) -> bool:
-        """Return whether the process is a child of a member, runs in one of our containers, or has our OWNER mark.
+        """Return whether the process is a child of one of the run's, is in the run's containers, or has our OWNER mark.
 
         Being a child of the harness itself is not enough, because the harness also starts workers for other runs.
         """

@@ -74,7 +74,7 @@ class RelayNetwork(Network):
 
     @abstractmethod
     def listen(self, instance: int) -> str:
-        """Return the address at which the relay reaches the instance."""
+        """Return the address on which the instance listens for its peers, and to which the relay forwards."""
 
     @abstractmethod
     def _entrance(self, source: int, target: int) -> str:

@@ -47,6 +47,7 @@ class OnSmallFrames(Handler):
                     self._counts[life] = (await self.control.status(node))["frames"]
 
     async def lift(self, name: str, fault: SmallFrames) -> Proof:
+        """Return the counts.  The key "bites" is the number of hits: each frame that was compared with the limit."""
         await self.clean_up(name, fault)
         await self._poll()
         measured = sum(counts["measured"] for counts in self._counts.values())

@@ -5,8 +5,8 @@ records these periods in the history.  `own_load` adds whether the run itself ca
 other systems, no period is recorded.
 
 The checkers use the periods as follows (`checkers.evidence.load`).  Something is *late* if more time could have fixed
-it: a missed deadline, a timeout, a write that only some core nodes have, or work and traffic up to twice their budgets.
-The verdict is unknown in these cases:
+it: a missed deadline, a timeout, a write that has not reached all nodes, or work and traffic up to twice their budgets.
+*Outside load* is the CPU use of other programs.  The verdict is unknown in these cases:
 
 - Something was late, and outside load filled the machine for half of that time.
 - A fault did not prove its effect, and outside load filled the machine for a tenth of its time.

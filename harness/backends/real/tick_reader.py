@@ -1,7 +1,7 @@
 """Records the nodes' ticks, and the floors with which the checkers compare them.
 
 *Ticks* are histograms of how long each phase of a node's work took, such as verifying or merging.  A node serves them
-on GET /ticks. *Floors* are the times that basic operations take on this machine, such as one signature check.  The
+on GET /ticks.  *Floors* are the times that basic operations take on this machine, such as one signature check.  The
 budgets for ticks build on the floors: a node cannot be faster than its signature checks, and a busy machine slows both.
 
 Each reading costs a node some hundredths of a second, so `RealBackend` normally reads the ticks once, at the end of the

@@ -1,6 +1,6 @@
 """A timer queue for `RealBackend.call_at`, which needs only one asyncio timer.
 
-A plan may schedule a million operations. asyncio keeps its timers in a heap of objects that it compares in Python,
+A plan may schedule a million operations.  asyncio keeps its timers in a heap of objects that it compares in Python,
 which is slow at that size.  Here the calls are tuples in a heap, and only the earliest has an asyncio timer.
 """
 

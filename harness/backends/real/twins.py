@@ -44,8 +44,8 @@ class OnTwins(Handler):
         async def start(node: int) -> None:
             self.states.twins.add(await self.hosts.start_twin(node, fault.side))
 
-        # Tell the proofs of other faults on which links they cannot see their effects: between the two sides, or, with
-        # scenes, on any link between the nodes of this fault.
+        # Twins block links, and another fault cannot show its effect on a blocked link.  So register these links as
+        # partitioned: those between the two sides or, if scenes change the sides, all links among this fault's nodes.
         hidden = groups((fault.side, (*fault.others, *fault.nodes)))
         if fault.scenes:
             hidden = tuple(permutations(fault.touches(), 2))
@@ -100,6 +100,7 @@ class OnTwins(Handler):
             traffic.append(await self.hosts.stop_twin(node))
 
         # The originals restart, because the twins' side may refuse a session that is older than the twin's.
+        # `undo_each` is like `for_each`, but ignores the errors of a node that has crashed meanwhile.
         await self.states.undo_each(fault.nodes, partial(self.states.kill, name, wipe=False))
         # The partition ends first.  Toxiproxy takes seconds to change a link whose container has ended.
         await self._set_partition(name, None)

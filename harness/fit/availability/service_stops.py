@@ -2,8 +2,8 @@
 
 A run with too few successful requests proves nothing, so its verdict is unknown, which fails the test.  But some plans
 let no system serve, for example one that kills the only database for most of the run.  A sweep therefore calls
-`why_service_may_stop` for each plan.  If the run then lacks answers for that reason, `harness.outcome.rules` leaves the
-seed out, and prints the message of the `ServiceStop`.
+`why_service_may_stop` for each plan.  If the run then lacks answers for that reason, `harness.outcome.rules` counts
+the seed as neither passed nor failed, and prints the message of the `ServiceStop`.
 
 The decision uses only the plan, the campaign and the subject file, and never the result.  Otherwise a bug that stops
 the service could excuse itself.
@@ -74,7 +74,8 @@ def why_service_may_stop(plan: Plan, subject: Subject, *, campaign: Campaign) ->
         return ALONE
     if is_very_poor_until_heal(plan) and not promises_answers and not campaign.fit.opening:
         return POOR_NETWORK
-    if campaign.name in (length.SWARM, pressure.SWARM):  # the subject has claimed no rate, and no speed of restarts
+    # These two campaigns have many faults or a heavy load.  The subject never claimed to keep up with either.
+    if campaign.name in (length.SWARM, pressure.SWARM):
         return OVERLOAD
     if campaign.is_swarm or _may_leave_no_quorum(plan, subject):
         return NO_QUORUM

@@ -5,7 +5,7 @@ claimed to support such a cluster, and a correct node may wait for a peer foreve
 the data that the node returns, and by crashes after it has served.
 
 `plan_for` calls `judged_by_data` before the run.  Afterwards, `harness.outcome.rules` calls `why_not_serving`, and
-leaves the seed out if the node never worked alone.
+counts the seed as neither passed nor failed if the node never worked alone.
 """
 
 from __future__ import annotations

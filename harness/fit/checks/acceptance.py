@@ -40,7 +40,11 @@ TWINS_S = 3.0
 
 
 def claims_more_than_convergence(subject: Subject) -> bool:
-    """Return whether the subject has claims for which `acceptance` adds something to the other campaigns."""
+    """Return whether the subject has claims for which `acceptance` adds something to the other campaigns.
+
+    These are a quorum, budgets for the time of each phase of its work (`ticks`), and tolerance of Byzantine nodes.  The
+    last counts only for a standalone program with our HTTP API.
+    """
     is_signing_command = "byzantine" in subject.tolerates and subject.kind.contract and not subject.kind.hosted
     return subject.quorum is not None or subject.claims_ticks or is_signing_command
 

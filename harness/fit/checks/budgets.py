@@ -1,16 +1,18 @@
 """Builds the runs that test the latency budgets in a subject file, such as "p99 below 50 ms at 100 requests a second".
 
-A campaign asks for these budgets with a check `latency` that names none.  For a user's campaign, `plan_for` only copies
-the budgets into that check (`with_budgets`).  A bundled campaign also gets its rate and its length from the subject
-file (`with_claimed_load`).  Its run has these phases, where *calm* means load without faults:
+A campaign asks for these budgets by having a check `latency` without budgets of its own.  For a user's campaign,
+`plan_for` only copies the budgets into that check (`with_budgets`).  A bundled campaign, which comes with the harness,
+also gets its rate and its length from the subject file (`with_claimed_load`).  Its run has these phases, where *calm*
+means load without faults:
 
     warm-up | calm | the campaign's faults | time to recover | calm again | extra calm, if needed
 
 The extra phase runs only if a budget is missed so far, and chance could explain that (`harness.run.runner`).
 
-A budget without `recovers_within_s` gets a time in which any correct subject recovers, so that only latency that stays
-high violates it.  A burst or a fault leaves a backlog.  A subject that can serve a quarter more than its claimed rate
-works off each second of backlog in four seconds.  It may also have to elect a leader, or to restart.
+A budget may say how soon after a fault the latency must be normal again (`recovers_within_s`).  The default is long
+enough for any correct subject, so that only latency that stays high violates the budget.  It allows for an election,
+for restarts, and for the backlog of requests that a fault or a burst of load leaves.  A subject that can serve a
+quarter more than its claimed rate works off each second of backlog in four seconds.
 """
 
 from __future__ import annotations
@@ -38,11 +40,11 @@ CALM_S_MIN = 3.0
 CALM_S_AIM = 10.0
 """A run without faults lengthens its calm phase up to this time, to reach REQUESTS_AIM."""
 REQUESTS_MIN = 2
-"""The fewest requests in a calm phase, in multiples of the minimum sample size for a percentile."""
+"""The fewest requests in a calm phase, in *samples*.  A sample is the fewest requests that can judge a percentile."""
 REQUESTS_AIM = 10
-"""The requests that a run without faults aims at, in the same multiples."""
+"""The requests that a run without faults aims at, in samples."""
 EXTRA_REQUESTS = 30
-"""The requests in the extra phase, in the same multiples, as far as EXTRA_S_MAX allows."""
+"""The requests in the extra phase, in samples, as far as EXTRA_S_MAX allows."""
 EXTRA_S_MAX = 60.0
 LONG_REQUESTS_MAX = 20_000
 """A long run without faults ends after this many requests, unless a percentile needs more."""
@@ -121,7 +123,7 @@ def with_claimed_load(campaign: Campaign, subject: Subject, *, restart_s: float)
 
 
 def with_early_end(plan: Plan, subject: Subject) -> Plan:
-    """Return the plan of `with_claimed_load` with `enough_ns` set, so that its extra phase runs only if needed."""
+    """Let the plan's load end before the extra phase of `with_claimed_load`, unless that phase is needed."""
     assert subject.latency is not None
     extra_ns = int(_extra_phase_s(subject.latency, len(subject.types)) * SECOND)
     return replace(plan, enough_ns=plan.load_ns - extra_ns)
@@ -162,7 +164,7 @@ def _claimed_workloads(campaign: Campaign, subject: Subject, claim: LatencyClaim
     """Return one workload for each of the subject's types.  Together they have the claimed rate.
 
     A linearizable type keeps the campaign's many objects, so that hundreds of concurrent requests do not meet on one
-    key.
+    key.  A lock (a workload with a `turn`) gets no extra objects or clients.
     """
     template = campaign.workloads[0]
     rate = claim.rate / len(subject.types)

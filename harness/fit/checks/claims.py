@@ -1,5 +1,8 @@
 """Sets the checks of a compiled plan, and their options, to what the subject claims.
 
+The *subject* is the system under test, and its subject file states its guarantees, or *claims*.  A *plan* lists the
+operations, faults and checks of one run.
+
 Each `with_...` function is one independent step: it reads a key of the subject file or a trait of the subject's kind,
 and returns the changed plan.  For example, `consistency = "serializable"` in the subject file becomes the option
 `consistency` of the checker `transactions`.  An option that the campaign sets itself always wins (`_with_defaults`).
@@ -113,8 +116,8 @@ def with_membership(plan: Plan, subject: Subject, *, interval_ns: int) -> Plan:
 def with_invariants(plan: Plan, subject: Subject) -> Plan:
     """Add the subject's invariants and their checker.
 
-    A failed invariant ends the run.  So a campaign that expects other anomalies gets none, or it might never reach
-    those.
+    A failed invariant ends the run.  So a campaign that expects other anomalies gets no invariants: its run might end
+    before those anomalies occur.
     """
     if not subject.invariants:
         return plan
@@ -127,7 +130,7 @@ def with_invariants(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_durable_keys(plan: Plan, subject: Subject) -> Plan:
-    """If the subject claims that the keys which a node owns survive its restart, tell their checkers."""
+    """Tell the checkers if the subject claims that *owned* keys, which belong to one node, survive its restart."""
     if not subject.owned_keys.durable:
         return plan
     for workload in map(workload_of, plan.objects):
@@ -223,6 +226,7 @@ def with_stops_under_skew(plan: Plan, subject: Subject) -> Plan:
     """Allow the nodes of an adapter to exit under clock skew, unless the subject file claims to tolerate skew."""
     if not subject.kind.has_adapter or "clock" in subject.offers or "skew" in subject.tolerates:
         return plan
+    # In an open plan, a test in Python adds faults during the run, so any fault may come.
     may_skew = plan.is_open or any(_may_skew(planned.fault) for planned in plan.faults)
     return replace(plan, may_stop_under_skew=may_skew)
 
@@ -276,7 +280,10 @@ def _min_answers(plan: Plan) -> dict[str, int]:
 
 
 def with_services(plan: Plan) -> Plan:
-    """Tell `exposure` that the nodes share stores which no partition cuts off, so that links may stay unused."""
+    """Tell `exposure` that the links between nodes may stay unused.
+
+    The nodes then share a service, such as a key-value store, that they can reach during any partition.
+    """
     return _with_defaults(plan, "exposure", services=True)
 
 

@@ -4,9 +4,11 @@ The deadline grows for three reasons: the subject file has a longer `deadline_s`
 spread, or programs may have cached a DNS answer from before a fault.  `plan_for` applies all three.
 
 A bundled campaign gets `deadline_s` earlier, in `Fitting`.  A user's campaign gets it here, unless the campaign sets
-its own deadline.  So a plan's deadline may be shorter than the subject's on purpose, and a replay must keep it.  To
-tell the cases apart, each plan records the subject's value in `subject_deadline_ns`.  A replay waits longer only if the
-subject file has been raised above that value since.
+its own deadline.
+
+So a stored plan's deadline may be shorter than `deadline_s` for two reasons: its campaign wanted that, or the user has
+raised `deadline_s` since the run.  A replay must wait longer only in the second case.  To tell the cases apart, each
+plan records the `deadline_s` of its time in `subject_deadline_ns`.
 """
 
 from __future__ import annotations

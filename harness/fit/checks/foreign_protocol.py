@@ -66,6 +66,6 @@ def with_quiet_end(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_log_groups(plan: Plan) -> Plan:
-    """Let one request to a Maelstrom program name several logs, and let a poll start at drawn offsets."""
+    """For Maelstrom's Kafka-style logs, let one request name several logs, and let reads start at random offsets."""
     logs = [entry.name for entry in plan.objects if entry.workload == WITH_COMMITS]
     return replace(plan, log_groups=groups_of(logs), varied_polls=bool(logs))

@@ -27,7 +27,7 @@ from harness.subjects.subject import Subject
 MAJORITY_SHAPES = {"quorum": "majority-minority", "below-quorum": "halves"}
 """For each partition shape that assumes a quorum of n - f, the matching shape for a majority quorum.
 
-The larger side has exactly a quorum in the first pair, and one node too few in the second.
+With "quorum", the larger side has exactly a quorum.  With "below-quorum", it has one node too few.
 """
 ROUNDS_TO_DETECT = 5
 """The fewest gossip rounds that must fit into the time to detect a partition."""
@@ -50,8 +50,8 @@ def _for_majority(spec: FaultSpec) -> FaultSpec:
 def with_time_for_quorum_changes(campaign: Campaign, subject: Subject) -> Campaign | None:
     """Return a longer campaign if the subject needs more time than the defaults of `[quorum]`, or else None.
 
-    This concerns only campaigns that name the checker.  A side that has lost its leader may need both `detect_s` and
-    `recover_s` to serve again.  So for a subject that elects a leader, the last partition lasts that much longer.
+    This concerns only campaigns with the check `read_only`.  A side that has lost its leader may need both `detect_s`
+    and `recover_s` to serve again.  So for a subject that elects a leader, the last partition lasts that much longer.
     """
     claim, defaults = subject.quorum, QuorumClaim()
     if claim is None or not any(check.name == CHECK for check in campaign.checks):

@@ -2,7 +2,8 @@
 
 Some claims hold by default, and a subject file can opt out of them, as in `unclaimed = ["skew"]`.  Each claim lists the
 kinds of fault and the campaigns that exist to test it (`Claim.needs`).  For a claim that is given up, `plan_for` drops
-such a fault if it is optional, and marks the plan as unsuited otherwise.  A user's campaign stays as it is written.
+such a fault if it is optional.  Otherwise it marks the plan as *unsuited*, and the campaign is skipped.  This concerns
+only the bundled campaigns, which come with the harness.  A user's campaign stays as it is written.
 """
 
 from __future__ import annotations

@@ -5,8 +5,10 @@ in its `fit.round_s`.  For a subject whose round is three times as long, a parti
 or it would end before any election.  `time_factor` computes that factor, and `stretched` applies it.
 
 The other functions make room for slow restarts of real nodes, which a sweep measures, and for a slow network.
-`Fitting` and `plan_for` call them before a campaign is compiled.  A *swarm* is a campaign whose faults differ from seed
-to seed.
+`Fitting` and `plan_for` call them before a campaign is compiled.
+
+The *load* is the time in which clients send requests.  A *swarm* is a campaign whose faults differ from seed to seed.
+The campaign `partial-faults` takes its faults, or *cases*, from a fixed list (`walks_list`).
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ from harness.plan.custom import workload_named
 
 S = TypeVar("S", bound=Struct)
 LONG_S = 60.0
-"""The longest load that is stretched, and the limit for slow restarts.  Longer loads have long faults already."""
+"""A longer load is not stretched, because its faults are long already.  Slow restarts lengthen a load up to this."""
 PARTIAL_FAULTS_SHARE = 0.33
 """About how much of its nominal load a run of the campaign `partial-faults` uses."""
 RESTARTS_SHARE = 0.25
@@ -61,7 +63,7 @@ def slower_round_s(campaign: Campaign, round_s: float) -> float:
 
 
 def slowed_for_restarts(campaign: Campaign, round_s: float, restart_s: float) -> Campaign | None:
-    """Return a slower swarm if a restart takes longer than `round_s`, to which the swarm is fitted.  Else None.
+    """Return the swarm with slower faults if a restart takes longer than a round (`round_s`).  Otherwise None.
 
     If the kills came faster than the restarts, a slow server would never come up.  The clients keep their rates,
     because more operations do not make a run on real nodes longer.

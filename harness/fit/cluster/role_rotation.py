@@ -1,7 +1,7 @@
 """Takes one whole role away in each run, such as the database of a service, and another role with the next seed.
 
-A *role* is a group of nodes that run the same program.  `onto_roles` uses this module for the campaigns with `fit.only
-= "roles"`, whose kills are placeholders for the outage.
+A *role* is a group of nodes that run the same program.  `onto_roles` uses this module for the campaigns with
+`fit.only = "roles"`.  The kills in such a campaign only give the times, and are replaced by the outage of a role.
 
 A dead node refuses connections at once, while a partition lets them time out.  Programs count their retries differently
 in the two cases.  So consecutive seeds first kill each role, and then partition each role off:

@@ -1,7 +1,9 @@
-"""Moves a campaign that was written for identical nodes onto the cluster that the subject file fixes.
+"""Moves a campaign that was written for identical nodes onto the cluster that the subject file defines.
 
 A *role* is a group of nodes that run the same program, such as "1 redis node and 3 worker nodes".  The subject file can
-limit the faults that each role gets.  The first role is special: the leader, if there is one, is among its nodes.
+limit the faults that each role gets.  A role is *exposed* to the faults that it allows, and *loaded* if clients send it
+requests.  The first role is special: the leader, if there is one, is among its nodes.
+
 `plan_for` calls `onto_roles` after `Fitting`, and before it compiles the campaign.
 
 A fault on nodes keeps its proportion within a role that the seed draws.  A minority stays a minority, and a majority
@@ -177,7 +179,7 @@ def _stops_a_server(spec: FaultSpec) -> bool:
 
 
 def _leaves_no_gap(faults: Sequence[FaultSpec], load_s: float) -> bool:
-    """Return whether required faults that can stop a single server follow each other for half of the load."""
+    """Return whether required faults that stop or partition a server follow without a gap for half of the load."""
     spans = []
     for spec in faults:
         if spec.required and _stops_a_server(spec):
@@ -249,7 +251,8 @@ def _move_node_fault(spec: NodesSpec, old_size: int, roles: Sequence[Role], rand
     wanted = _proportional_count(hit_count, old_size, role_size)
     if spec.nodes is None:
         return replace(spec, role=role.name, pick=wanted)
-    # Prefer the nodes that the campaign names, so that two faults on the same node still meet.  Then fill up.
+    # Prefer the nodes that the campaign names, so that two faults on one node still hit one node.
+    # If these are too few, add the role's other nodes.
     indexes = dict.fromkeys([*(node % role_size for node in spec.nodes), *range(role_size)])
     return replace(spec, role=role.name, nodes=tuple(indexes)[:wanted])
 

@@ -1,12 +1,12 @@
 """Slows a bundled campaign down if real nodes of the reference mesh would need more CPU than the machine has.
 
-A run that saturates the machine is unknown, because a late node then proves nothing.  Nearly all of a node's CPU time
-goes into frames (messages between nodes), and the campaign determines how many there will be.  So `plan_for` estimates
-the frames per second, and multiplies all times and intervals by the factor that makes them fit.
+If a run saturates the machine, its verdict is unknown, because a late node proves nothing.  Nearly all of a node's CPU
+time goes into frames (messages between nodes), and the campaign determines how many there will be.  So `plan_for`
+estimates the frames per second, and multiplies all times and intervals by the factor that makes them fit.
 
 In slow motion, the run has the same nodes, faults and required shares of answers, and as many gossip rounds and
 operations.  Limits that count intervals, such as the time to detect a partition, grow by the same factor.  The budgets
-for the CPU time of a tick do not.
+for the CPU time of each phase of a node's work (its *ticks*) do not.
 """
 
 from __future__ import annotations

@@ -49,8 +49,8 @@ def _works_in_background(plan: Plan) -> bool:
 def _aims_at_start(spec: FaultSpec, load_s: float) -> bool:
     """Return whether the fault is meant to hit the nodes while they start.
 
-    That is a single fault at time 0 that ends during the load, stops nodes or partitions them.  Latency during the
-    whole load is only a background condition.
+    Such a fault starts at time 0 and does not repeat.  In addition, at least one of these is true: it ends before the
+    load does, it stops nodes, or it partitions them.  Latency during the whole load is only a background condition.
     """
     if spec.start_s != 0 or spec.times > 1:
         return False

@@ -61,7 +61,8 @@ def drawn_campaign(swarm: Campaign, draw: Draw) -> Campaign:
     if has_scenes and draw.is_cheap:  # a server keeps its single register, because each scene reads every object
         swarm = with_drawn_type(swarm, draw)
     swarm = size.with_odd_size(swarm, draw)
-    # Catch-up scenes and the faults of a claim take a node away themselves, so the other nodes must stay healthy.
+    # Some seeds already take a node away: with scenes in which it falls behind and catches up, or with a fault that the
+    # subject claims to survive, such as a lost disk.  The other nodes must then stay healthy.
     needs_all_nodes = draws_catch_ups(draw.seed, draw.subject) if has_scenes else draws_a_claim(draw.seed)
     if not needs_all_nodes:
         swarm = with_standing_fault(swarm, draw)

@@ -37,4 +37,4 @@ class Draw(NamedTuple):
     @property
     def is_simulated_mesh(self) -> bool:
         """Whether the subject is the reference mesh, and runs in the simulator."""
-        return self.is_simulated and self.subject.kind.budgets
+        return self.is_simulated and self.subject.kind.budgets  # only the reference mesh has `budgets`

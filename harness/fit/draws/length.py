@@ -9,7 +9,8 @@ ways:
 - hundreds of connection resets come first, for a subject with an adapter.
 
 A sweep has time for only a few such runs.  So consecutive seeds cycle through the variants, instead of drawing one.
-Where a constant is a tuple of amounts, the seed picks one of them, and a costly subject gets the smallest.
+Where a constant is a tuple of amounts, the seed picks one of them, and a subject that does not run in our Python
+process gets the smallest, because it costs much more.
 """
 
 from __future__ import annotations
@@ -31,9 +32,11 @@ CALM_S = (125, 125, 310)
 CALM_REQUESTS = 300
 """The number of requests during that time."""
 REQUEST_COUNTS = (2000, 2000, 4000)
+"""The total number of requests in a run with many requests."""
 REQUESTS_S = 40
-"""The time without faults that a run with many requests gains."""
+"""The time without faults that is added to the start of a run with many requests."""
 REPEAT_COUNTS = (150, 150, 300)
+"""How often a repeated fault or connection reset occurs."""
 REPEAT_EVERY_S = 0.4
 REPEATABLE_KINDS: tuple[Kind, ...] = ("kill", "power-loss", "partition", "one-way", "pause")
 WITHOUT_RESTART: tuple[Kind, ...] = ("slow", "pause", "partition")

@@ -19,7 +19,10 @@ from harness.plan.workloads import WORKLOADS
 from harness.subjects.subject import why_no_roster
 
 ROSTER_SHARE = 0.8
-"""The share of runs with stable writes and quorum reads, if the subject supports them."""
+"""The share of runs with a *roster*, if the subject supports one.
+
+A roster is a fixed list of voters.  A quorum of them must confirm each *stable write* and each *quorum read*.
+"""
 REGISTER_SHARE = 0.7
 """The share of runs in which `with_main_type` prefers a register."""
 VOTERS_MIN = 4

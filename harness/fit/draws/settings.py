@@ -8,6 +8,10 @@ Tiny limits let a short run reach code that otherwise takes hours of load, such 
 - Any other subject gets one value for each of its `options` for which the subject file lists several choices.
 
 In both cases, the first choice is the default.
+
+Two more steps concern only the simulated mesh.  `with_all_reports` turns on its optional reports, so that checkers can
+judge them.  `with_waits` decides whether nodes make *waits* during the load: calls such as `wait_until_replicated`,
+which return when the peers have this node's writes, or when this node has theirs.
 """
 
 from __future__ import annotations
@@ -40,7 +44,7 @@ FORGETTING = "forget_after_ns"
 FORGETTING_SHARE = 0.7
 """Of the runs with seed nodes, the share in which nodes forget a silent peer within seconds."""
 WAITS_SHARE = 0.4
-"""The share of swarm runs in which nodes wait for their peers."""
+"""The share of swarm runs in which nodes make calls such as `wait_until_replicated`."""
 
 
 def with_drawn_settings(plan: Plan, campaign: Campaign, draw: Draw) -> Plan:
@@ -63,11 +67,14 @@ def with_drawn_settings(plan: Plan, campaign: Campaign, draw: Draw) -> Plan:
 
 
 def _with_mesh_settings(plan: Plan, draw: Draw) -> Plan:
-    """Change some limits and intervals of the mesh, unless the campaign has a budget for availability."""
-    demands_answers = any(check.name == "availability" and check.options for check in plan.checks)
+    """Change some limits and intervals of the mesh, unless the campaign has a budget for availability.
+
+    With tiny limits, a correct mesh might refuse more requests than such a budget allows.
+    """
+    has_availability_budget = any(check.name == "availability" and check.options for check in plan.checks)
     is_pressure_run = draw.campaign == pressure.SWARM
     is_selected = is_pressure_run or draw.random("settings").random() < RUNS_SHARE
-    if demands_answers or not is_selected:
+    if has_availability_budget or not is_selected:
         return plan
     for name, (default, *others) in MESH_CHOICES.items():
         if name in (*COMPACTION, FORGETTING):  # `_with_short_retention` draws these
@@ -76,7 +83,9 @@ def _with_mesh_settings(plan: Plan, draw: Draw) -> Plan:
         share = UNDER_PRESSURE_SHARE if is_pressure_run and name in THROTTLES else SETTINGS_SHARE
         if random.random() >= share:
             continue
-        if name == "pull_heads_max" and byzantine_seats(plan):  # all branches of a fork must fit into one pull
+        # A Byzantine node can fork its log.  A request for missing commits (a pull) must then have room to name the
+        # newest commit (the head) of each branch.
+        if name == "pull_heads_max" and byzantine_seats(plan):
             continue
         if name == "requests_waiting_max" and _has_load_in_lockstep(plan):
             continue
@@ -114,7 +123,7 @@ def _has_load_in_lockstep(plan: Plan) -> bool:
 
 
 def with_all_reports(swarm: Campaign, draw: Draw) -> Campaign:
-    """Let the simulated mesh report its peer selections and its buffer sizes, and add the checks for both.
+    """Let the simulated mesh report which peers it gossips with and how full its buffers are.  Add the checks for both.
 
     The checks do not require a report, because a node may be killed before it sends one.
     """
@@ -126,11 +135,14 @@ def with_all_reports(swarm: Campaign, draw: Draw) -> Campaign:
 
 
 def with_waits(plan: Plan, campaign: Campaign, draw: Draw) -> Plan:
-    """Decide whether nodes of the simulated mesh wait for their peers during the load, which the audit then checks.
+    """Decide whether nodes of the simulated mesh make calls such as `wait_until_replicated` during the load.
 
-    A wait sends frames of its own, and these can hide a bug by delivering what the bug has left out.  So most runs have
-    no waits.  A plan that restores a node from a backup always has them: that peer loses data that it has already
-    shown, which is the hardest case for a wait.
+    The simulator then inspects the nodes, to check that no call returns before the writes have really arrived
+    (`harness.backends.simulator.audit`).
+
+    A waiting node sends extra messages, and these can hide a bug by delivering what the bug has left out.  So most runs
+    have no waits.  A plan that restores a node from a backup always has them, because that is the hardest case: the
+    restored node has lost writes that it had already told its peers about.
     """
     if not (draw.is_simulated_mesh and campaign.is_bundled):
         return plan

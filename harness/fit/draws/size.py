@@ -4,10 +4,10 @@ A *swarm* is a campaign whose faults differ from seed to seed.  Unless the subje
 are two kinds of unusual size:
 
 - The campaign `swarm-large` has 5 to 13 nodes, sometimes in several regions, or with discovery through seed nodes.
-- In some runs of the other swarms, and of this one, a Byzantine-tolerant subject gets an *odd size*: one that is not 3f
-  + 1.  A wrong quorum formula, such as 2f + 1 in place of n - f, shows only at such sizes.
+- In some runs of any swarm, a Byzantine-tolerant subject gets an *odd size*.  That means a size other than 3f + 1, and
+  not an odd number.  A wrong quorum formula, such as 2f + 1 in place of n - f, shows only at such sizes.
 
-The subject has never claimed to support these sizes, so it may refuse them.  The sweep then leaves the seed out
+The subject has never claimed to support these sizes, so it may refuse them.  The seed then neither passes nor fails
 (`harness.outcome.rules`).  A subject that accepts the size is checked as in any other run.
 """
 
@@ -44,14 +44,18 @@ DISCOVERY_SHARE = 0.3
 ODD_SIZE_SHARE = 0.15
 """The share of a Byzantine-tolerant subject's runs that have an odd size."""
 EXTRA_NODES = (1, 2, 2)
-"""The choices for the extra nodes.  Two quorums of 2f + 1 share only f of 3f + 2 nodes, and fewer of 3f + 3."""
+"""The choices for how many nodes an odd size adds to 3f + 1.
+
+With one more node, two quorums of 2f + 1 may have only f nodes in common, and all of those may be Byzantine.  With two
+more, they may have even fewer.
+"""
 
 
 def draw_large_run(swarm: Campaign, draw: Draw) -> Campaign:
     """Return the swarm on a large cluster, with a drawn load and one long fault."""
     subject, random = draw.subject, draw.random("size")
     sizes: tuple[int, ...] = SERVER_SIZES
-    if draw.is_cheap:
+    if draw.is_cheap:  # the subject runs in our Python process
         sizes = MAJORITY_SIZES if subject.needs_majority else GOSSIP_SIZES
     nodes = random.choice(sizes)
     if subject.has_byzantine_quorums:

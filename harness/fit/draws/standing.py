@@ -30,7 +30,10 @@ Groups = tuple[tuple[int, ...], tuple[int, ...]]
 STANDING_FAULT_SHARE = 0.35
 """The share of runs that get a standing fault."""
 SHARE_WITH_REACTIVE_FAULT = 0.1
-"""The share for swarms with an ambush or a Byzantine node.  These need many protocol rounds, so a fast cluster."""
+"""The share for swarms with a Byzantine node or an *ambush*, a fault that reacts to the nodes' messages.
+
+It is smaller, because these faults need many protocol rounds, and a standing fault slows the cluster down.
+"""
 NODES_MIN = 3
 """The smallest cluster that has a spare node."""
 START_S = 1.0
@@ -42,16 +45,16 @@ def with_standing_fault(swarm: Campaign, draw: Draw) -> Campaign:
     """Return the swarm with a standing fault, if the seed draws one and the campaign has no check of availability."""
     random = draw.random("standing fault")
     has_reactive_fault = any(isinstance(spec, AmbushSpec | LiarSpec) for spec in swarm.faults)
-    demands_answers = any(check.name == "availability" for check in swarm.checks)
+    checks_availability = any(check.name == "availability" for check in swarm.checks)
     share = SHARE_WITH_REACTIVE_FAULT if has_reactive_fault else STANDING_FAULT_SHARE
-    if random.random() >= share or demands_answers:
+    if random.random() >= share or checks_availability:
         return swarm
     faults = random.choice(_possible_faults(swarm, draw, random))
     return replace(swarm, faults=(*swarm.faults, *faults), load=replace(swarm.load, duration_s=swarm.load_s))
 
 
 def with_stale_group(swarm: Campaign, draw: Draw) -> Campaign:
-    """Partition the spare nodes off, and then let them return over a slow link.
+    """Partition the spare nodes off, so that they miss writes (become *stale*).  Then let them return over a slow link.
 
     This leaves several stale nodes that hear from each other before they hear from the rest, which only a large cluster
     can have.  The short faults begin after the partition, because during it any of them would stop all writes.
@@ -87,7 +90,7 @@ def _possible_faults(swarm: Campaign, draw: Draw, random: Random) -> list[list[F
 
 
 def _draw_groups(swarm: Campaign, random: Random) -> Groups:
-    """Draw the spare nodes."""
+    """Draw the spare nodes.  Return them, and the other nodes."""
     nodes = range(swarm.cluster.nodes)
     spare = tuple(sorted(random.sample(nodes, max(1, (len(nodes) - 1) // 3))))
     return spare, tuple(node for node in nodes if node not in spare)

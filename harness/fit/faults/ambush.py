@@ -42,7 +42,7 @@ def with_fitted_ambush(plan: Plan, subject: Subject, can_do: Callable[[str], boo
     sends_requests = False
     for planned in plan.faults:
         ambush = planned.fault
-        # An ambush with Byzantine nodes has a third script, which needs only partitions.
+        # An ambush with Byzantine nodes (`liars`) stays as it is.  It has a third script, which needs only partitions.
         if isinstance(ambush, Ambush) and not ambush.liars:
             if can_attack_leader and ambush.terms:
                 ambush = replace(ambush, traps=())

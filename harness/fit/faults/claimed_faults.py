@@ -36,7 +36,10 @@ def draws_a_claim(seed: int) -> bool:
 
 
 def with_claimed_faults(swarm: Campaign, seed: int, subject: Subject) -> Campaign | None:
-    """Return the swarm with the faults of one drawn claim appended, or None if it can take none."""
+    """Return the swarm with the faults of one drawn claim appended.
+
+    Return None if the subject has no such claim, or if the swarm cannot take these faults.
+    """
     claims = [claim for claim in claims_of(subject) if claim.in_swarms and not claim.optional]
     if not claims or not _has_spare_node(swarm):
         return None
@@ -68,7 +71,10 @@ def _has_spare_node(campaign: Campaign) -> bool:
 
 
 def _copy_for_swarm(spec: FaultSpec, factor: float, random: Random) -> FaultSpec:
-    """Return an optional copy of the fault, with its times scaled by `factor`.  A failover also gets a drawn form."""
+    """Return an optional copy of the fault, with its times scaled by `factor`.
+
+    For a failover, the seed also draws how the node is kept away, and whether it is the leader or any node.
+    """
     spec = replace(with_scaled_times(spec, factor), required=False)
     if not isinstance(spec, FailoverSpec):
         return spec

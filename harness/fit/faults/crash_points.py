@@ -16,7 +16,7 @@ from harness.plan.plan import Plan, byzantine_seats
 
 
 def with_fitted_crash_points(plan: Plan) -> Plan:
-    """Return the plan with its crash points on the nodes that may crash.  If there is none, mark it as unsuited."""
+    """Return the plan with its crash points on the nodes that may crash.  If there is none, the plan cannot run."""
     for index, planned in enumerate(plan.faults):
         if isinstance(planned.fault, CrashPoints):
             fitted = _restrict(planned, planned.fault, plan)

@@ -29,6 +29,8 @@ NOTICEABLE_MS = 1.0
 def must_end_at_heal(campaign: Campaign, subject: Subject) -> bool:
     """Return whether the campaign's network must be turned into faults for this subject.
 
+    The *node contract* is the set of promises of a subject that was written for this harness.
+
     - The reference mesh always keeps its network.
     - A user's campaign describes the network on which the subject must work.  It changes only if it loses so much that
       hardly a request gets through, and only for a subject outside the node contract.

@@ -29,12 +29,15 @@ from harness.plan.writable import usable_at_any_time
 from harness.subjects.subject import Subject
 
 SCENES_PER_ROUND = 1
-"""A round is the time in which the subject replaces a leader.  A scene takes about two, so the script rarely ends."""
+"""How many scenes the script has for each *round* of the fault: the time in which the subject replaces a leader.
+
+A scene takes about two rounds, so the script rarely ends before the fault does.
+"""
 SCENES_MAX = 10_000
 CATCH_UPS_EVERY = 2
 """For a subject in Python, one in this many seeds has catch-up scenes."""
 SERVER_CATCH_UPS_EVERY = 6
-"""The same for a server, which gets fewer runs, and needs them for operator actions and thread schedules."""
+"""The same for a server.  It gets fewer runs, and needs most for scenes with operator actions and thread schedules."""
 SCENE_CAPABILITIES = {row.name: row for row in ROW_OF.values()} | {HOLD: ROW_OF["partition"], CRASH_POINTS: None}
 """Each capability that scenes can use, with the `Capability` whose conditions apply to it, or None if none do."""
 
@@ -60,7 +63,10 @@ def with_fitted_scenes(plan: Plan, subject: Subject, can_do: Callable[[str], boo
 
 
 def _with_new_script(planned: PlannedFault, means: Means, plan: Plan, subject: Subject) -> PlannedFault:
-    """Return the fault with a script that uses only `means`.  Any other kind of fault is returned as it is."""
+    """Return the fault with a script that uses only `means`: the faults and actions that are possible in this run.
+
+    Any other kind of fault is returned as it is.
+    """
     scenes = planned.fault
     if not isinstance(scenes, Scenes):
         return planned
@@ -79,6 +85,7 @@ def draws_catch_ups(seed: int, subject: Subject) -> bool:
 
 def _has_catch_ups(plan: Plan, means: Means, subject: Subject) -> bool:
     """Return whether the seed draws catch-up scenes, and the cluster has the nodes and the faults for them."""
+    # `plan.electable` is the number of nodes that can become the leader.
     is_possible = plan.electable >= NODES_MIN and means.allow("partition") and means.allow("kill")
     return is_possible and draws_catch_ups(plan.seed, subject)
 

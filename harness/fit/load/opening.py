@@ -1,4 +1,4 @@
-"""Adapts the campaigns of the *opening*: the short runs with which a sweep first touches each claim of the subject.
+"""Adapts the campaigns of the *opening*: the short runs that begin a sweep, and test each claim of the subject once.
 
 `plan_for` calls `for_each_type`, so that a single run loads every data type that the subject has.
 
@@ -60,7 +60,7 @@ def for_each_type(campaign: Campaign, subject: Subject, *, simulated: bool) -> C
 
 
 def _for_non_idempotent_types(campaign: Campaign, subject: Subject) -> Campaign:
-    """Return the campaign for connection resets, with the types in which a write that is applied twice shows.
+    """Return the campaign for connection resets, with the types for which checkers can detect a duplicated write.
 
     A reset exposes an unsafe retry only if it hits a write.  So each type gets the full rate, unless there are many.
     """

@@ -94,7 +94,8 @@ def _object_count(workload: Workload) -> int:
     if workload.owned:
         return KEYS_PER_NODE
     if workload.drains:
-        return 2  # the load never dequeues from the second, so no timed-out dequeue can explain a loss there
+        # Two queues.  Clients never dequeue from the second, so no timed-out dequeue can explain a loss in it.
+        return 2
     if workload.sessions and not workload.nameless:  # a transaction names its own keys
         return SESSION_KEYS
     return 1

@@ -4,9 +4,9 @@ A failed run may advise the user to raise `timeout_s`, or to set `durable = fals
 expects the change to take effect.  So each new plan records the values of these keys (`with_recorded_keys`), and a
 replay compares them with the current file (`with_changed_keys`).  If the file is unchanged, so is the replay.
 
-`timeout_s` and `durable` only say how long to wait and what is claimed, so a stored plan can adopt them.  `round_s`
-moves every operation and fault, so it needs a new plan, and a replay only says so.  `harness.fit.checks.deadline`
-handles `deadline_s` in the same way as `timeout_s`.
+`timeout_s` and `durable` only say how long to wait and what is claimed, so a stored plan can adopt them.  `round_s`,
+the time in which the subject replaces a leader, scales the time of every operation and fault.  A change of it needs a
+new plan, so a replay only prints that advice.  `harness.fit.checks.deadline` handles `deadline_s` like `timeout_s`.
 """
 
 from __future__ import annotations

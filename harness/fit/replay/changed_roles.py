@@ -87,7 +87,10 @@ class _Renumbering:
         return replace(moved, core=core, deadline=deadline)
 
     def _core(self, plan: Plan, moved: Plan) -> tuple[int, ...]:
-        """Return the nodes that get the final reads.  A node that the old plan excluded on purpose stays excluded."""
+        """Return the new `plan.core`: the nodes whose data is read at the end of the run.
+
+        A node that the old plan excluded on purpose stays excluded, and so do Byzantine nodes.
+        """
         left_out = set(read_finally(self._old, range(plan.cluster.nodes))).difference(plan.core)
         absent = {*(self._new_numbers[node] for node in left_out & self._new_numbers.keys()), *byzantine_seats(moved)}
         return tuple(node for node in read_finally(self._new, range(moved.cluster.nodes)) if node not in absent)
@@ -157,7 +160,8 @@ class _Renumbering:
 def _pair_roles(old: Sequence[Role], new: Sequence[Role]) -> list[tuple[Role, Role]]:
     """Pair each old role with the new role of the same name.
 
-    If there is none, the role may have been renamed.  It then gets the first unpaired new role with the same `load`.
+    If there is none, the role may have been renamed.  It then gets the first unpaired new role that agrees with it on
+    whether clients send it requests (`load`).
     """
     by_name = {role.name: role for role in new}
     unpaired = [role for role in new if all(role.name != old_role.name for old_role in old)]
