@@ -20,7 +20,7 @@ class StepKind:
 
     MESSAGES = "messages"
     OVERTAKING_MESSAGES = "overtaking messages"
-    REPEATED_MESSAGES = "repeated messages"
+    REPEATED_MESSAGES = "duplicate messages"
     STATES = "states"
     UPDATES_WHILE_HEARING = "updates while hearing"
     RESTARTS = "restarts"

@@ -110,7 +110,7 @@ class SavedAndTold(Saved):
 def test_the_result_says_that_no_replica_has_restarted(capsys):
     assert_passes(Register, examples=1)
     _, had, lacked = capsys.readouterr().out.splitlines()
-    assert had == "  had: requests (write), messages, overtaking messages, repeated messages"
+    assert had == "  had: requests (write), messages, overtaking messages, duplicate messages"
     assert "restarts (no `tell`, and no `save` and `load`)" in lacked
 
 
