@@ -10,6 +10,10 @@
 5.  Write the run's files, if the caller has given a directory.
 
 Runs on real nodes are not deterministic, and a busy machine can spoil them.  `until_decided` retries such runs.
+
+The simulator may reuse modules that it has imported ahead of time for asyncio nodes.  This cache is called the
+*spares*.  It must not change a run, so `check_spares` reruns without it, and `blame_spares` suspects it first when a
+run breaks off.  Either can switch it off and raise SparesDiffer, and `execute` then starts over.
 """
 
 from __future__ import annotations
@@ -128,7 +132,7 @@ TRIES = 3
 def retry_reason(outcome: Result) -> RetryReason | None:
     """Return why a run on real nodes should be retried, or None if its result is final."""
     validity = outcome.verdict.validity
-    if validity == "unknown" and outcome.verdict.load == "outside":
+    if validity == "unknown" and outcome.verdict.load == "outside":  # other processes kept the CPUs busy
         return "outside-load"
     if validity == "valid" and outcome.plan.expect.validity == "invalid":
         return "anomaly-not-shown"
@@ -369,7 +373,9 @@ def _needs_second_run(cluster: ForkedBackend, subject: Subject, verdict: Verdict
     """Return whether to rerun the plan and compare the two traces."""
     if not subject.deterministic or not cluster.trace.entries:
         return False
-    if not cluster.must_repeat:  # a difference would only warn that the failure may not reproduce
+    # With `must_repeat`, different traces make the verdict unknown.  Without it, they only give a warning that the
+    # failure may not reproduce, so only a failure is worth a rerun.
+    if not cluster.must_repeat:
         return verdict.validity == "invalid"
     is_in_sample = sampled and cluster.plan.seed % RERUN_EVERY == 0
     return verdict.validity != "valid" or is_in_sample
@@ -407,7 +413,8 @@ def _record_shared_state(subject: Subject, now: int, recorder: Recorder) -> None
 def _record_broken_hooks(plan: Plan, subject: Subject, now: int, recorder: Recorder) -> bool:
     """Record an error if peers reject all messages that the subject's hooks sign, and return whether they do.
 
-    The run's Byzantine nodes then had no chance, so the run is valid without having tested anything.
+    The *hooks* are the user's functions with which the harness forges the messages of Byzantine nodes.  If peers accept
+    none of their output, the run is valid without having tested anything.
     """
     events = recorder.history.events if liar_seats(plan.faults) else ()
     byzantine_node = next((event.node for event in events if type(event) is NodeEvent and event.name == LIED), None)

@@ -75,8 +75,8 @@ class Runner:
         # The plan's clock stops for slow restarts of real nodes.  But not if the load has a latency budget, and so must
         # be punctual: a stopped clock would hold back just the requests that a restart makes slow.
         self._timetable = Timetable(backend, may_wait=not has_virtual_time(backend.name) and not plan.punctual)
-        following = LeaderTracker(backend, plan.electable, plan.takers)
-        self.clients = Clients(plan, backend, recorder, following, self._timetable)
+        leader_tracker = LeaderTracker(backend, plan.electable, plan.takers)
+        self.clients = Clients(plan, backend, recorder, leader_tracker, self._timetable)
         self.faults = Faults(plan, backend, recorder, self.clients, obstacles_to)
         self._decisions = Decisions(plan, backend, recorder)
         self._progress = progress
@@ -107,7 +107,7 @@ class Runner:
         await resend_jobs(observer, self.backend)
         recovery = Recovery(observer, self.faults)
         note = ""
-        if self.plan.quiet:
+        if self.plan.quiet:  # the nodes must converge without requests, because even a read could repair them
             await observer.stay_quiet(self.plan.quiet)
         elif not await observer.converge(operator=recovery.operator):
             note = await observer.explain()

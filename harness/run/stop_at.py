@@ -91,4 +91,5 @@ def set_up_ns(plan: Plan, where: RunTarget) -> int:
     """
     with TemporaryDirectory(prefix="knhk-look-") as folder:
         history = inspect_run(plan, where, Look(0, Path(folder))).history
+    # The nodes' monotonic clock is 0 when the load begins, so the events of the start-up have negative times.
     return -min((event.monotonic for event in history.events if isinstance(event, NodeEvent)), default=0)

@@ -128,7 +128,8 @@ def _read_stored_run(plan_file: Path, backend: str | None, subject: Path | None)
     instead = _describe_other_target(header, where, plan_file, subject)
     if not where.subject.option_choices or not _predates_choices(header) or plan.settings:
         return Replay(plan, where, instead)
-    # The subject's options have a `one_of`, which the stored run's release passed to the adapter as it was written.
+    # An option such as `size = { one_of = [1, 2] }` now means that each run draws one value.  The release that stored
+    # this run passed the whole table to the adapter, so the replay must do that, too.
     plan = replace(plan, settings=as_tables(where.subject.option_choices))
     names = ", ".join(setting.name for setting in plan.settings)
     as_written = f"the stored run is older than choices in options, so the adapter gets the whole table of {names}"

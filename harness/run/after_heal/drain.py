@@ -28,9 +28,7 @@ from harness.run.records.recorder import Recorder
 from harness.run.tasks import Future, sleep
 
 FIRST_PROBE = 800_000_000
-"""The first of the numbers that are enqueued to test whether a node serves.  No other write of a run
-uses such numbers.
-"""
+"""The first of the numbers that are enqueued to test whether a node serves.  No other enqueue uses such numbers."""
 PAUSES_IN_DEADLINE = 20
 """The pause between two rounds of an early drain is the deadline divided by this."""
 
@@ -113,6 +111,7 @@ async def _await_service(
             probe = Op(queue.name, queue.type, *workload_of(queue).new_write(next(numbers)))
             if (await observer.survey([node], probe, writes=True))[node].outcome == "ok":
                 serving.add(node)
+        # The same rule as for a drain says which nodes are enough: all core nodes, or any one if followers refuse.
         if is_drained(load, queue.type, serving):
             return True
         await sleep(backend, observer.poll_ns)

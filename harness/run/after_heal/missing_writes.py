@@ -47,6 +47,7 @@ def checks_for(header: Header, entries: Iterable[ObjectEntry]) -> list[str]:
 
 def _may_lag(entry: ObjectEntry) -> bool:
     """Return whether the object allows stale reads, and the observer's polls include all of its final reads."""
+    # `finals` are all requests that the object gets at the end.  `compared` are those that the observer also polls.
     all_compared = bool(entry.compared) and entry.compared == entry.finals
     return all_compared and not workload_of(entry).linearizable
 

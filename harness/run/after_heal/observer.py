@@ -88,7 +88,7 @@ class Observer:
         self._deadline_at = 0
         self._give_up_at = 0
         self._agreed_state: Hashable = None  # the state that all core nodes last had, or None
-        self._given_up: set[int] = set()
+        self._given_up: set[int] = set()  # the nodes that have not answered for a whole deadline
         self._has_silent_node = False  # whether the latest poll lacks the answer of a node in `_given_up`
         self._is_extended = False  # whether a busy machine has extended the wait
         self._load_evidence: Evidence | None = None  # built when first needed
@@ -96,7 +96,7 @@ class Observer:
         self._lacks_writes: dict[Hashable, bool] = {}  # a cache of `lacks_writes`, by agreed state
         self._last_progress_at: int | None = None  # when the nodes last agreed on a state that was new
         self._deadline_restarts = 0
-        self._final_role = "final"
+        self._final_role = "final"  # the label of final reads in the history: see `role` in `survey`
         self._read_late_at: int | None = None  # when a read that had waited behind the load was last answered
 
     @property
@@ -106,7 +106,7 @@ class Observer:
 
     @property
     def core(self) -> tuple[int, ...]:
-        """The nodes that must recover: the plan's core nodes, except those that a fault now excuses."""
+        """The nodes that must recover: the plan's core nodes, except those that a fault has removed or damaged."""
         return tuple(self.recorder.excused.core(self.plan.core))
 
     @property
@@ -191,12 +191,15 @@ class Observer:
                 self._restart_deadline()
             if self._agreed_state is None and within_ns is None:
                 self._adjust_give_up_time()
-            if self._is_settled(self._agreed_state) or backend.now() >= self._give_up_at:
+            if self._may_stop_waiting(self._agreed_state) or backend.now() >= self._give_up_at:
                 return self._agreed_state is not None
             await sleep(backend, self._pause_ns())
 
     async def _detect_silent_nodes(self) -> None:
-        """Read one owned key, so that a plan without probes also learns whether the operator is needed."""
+        """Read one key on each node, so that a plan without probes also finds silent nodes and calls the operator.
+
+        This is for workloads with "owned" keys.  Only one node writes such a key, and its reads are not compared.
+        """
         if not (self.plan.recovery and self.plan.recovery.operator):
             return
         entry = self.plan.objects[0]
@@ -232,7 +235,7 @@ class Observer:
         self._give_up_at = self._deadline_at = now + quiet.rereads_ns
         self.recorder.node(self.plan.core[0], QUIET, now, now, 0, {"for_ns": quiet.for_ns})
 
-    def _is_settled(self, state: Hashable) -> bool:
+    def _may_stop_waiting(self, state: Hashable) -> bool:
         """Return whether the wait can end after a poll that has found `state`.
 
         A state of None means that the nodes differ.
@@ -297,11 +300,11 @@ class Observer:
         messages.
         """
         objects = self.plan.objects
-        uncompared = [entry for entry in objects if workload_of(entry).owned or workload_of(entry).drains]
-        if not uncompared:
+        uncomparable = [entry for entry in objects if workload_of(entry).owned or workload_of(entry).drains]
+        if not uncomparable:
             return
-        may_end_early = all(map(self._drains_early, uncompared))
-        if may_end_early and await drain_early(self, self._backend, uncompared, until=self._deadline_at):
+        may_end_early = all(map(self._drains_early, uncomparable))
+        if may_end_early and await drain_early(self, self._backend, uncomparable, until=self._deadline_at):
             return
         if self._backend.now() < self._deadline_at:
             await sleep(self._backend, self._deadline_at - self._backend.now())
@@ -384,14 +387,14 @@ class Observer:
     async def _await_stable_state(self) -> bool:
         """Poll with final reads until the nodes agree.
 
-        Return True if the final reads can stand: the state is the one that the nodes agreed on before, or the time is
-        over.
+        Return True if the final reads need not be sent again: the state is the one that the nodes agreed on before, or
+        the time is over.
         """
         while True:
             state = await self._common_state(final=True)
             if self._backend.now() >= self._give_up_at:
                 return True
-            if self._is_settled(state):
+            if self._may_stop_waiting(state):
                 before, self._agreed_state = self._agreed_state, state
                 return state == before
             await sleep(self._backend, self.poll_ns)

@@ -19,6 +19,9 @@ during the load.  All nodes are still read.
 
 `checkers.service.recovery` judges the recorded requests.  Retries end as soon as that checker would have nothing to
 report, as when only followers still refuse.
+
+Step 4 sends *series*: one request, with those that it needs before and after it, such as an acquire and its release.
+An *error* is an exception or a timeout, and differs from a *refusal*, which is a deliberate answer.
 """
 
 from __future__ import annotations
@@ -64,7 +67,9 @@ TRIES_PER_DEADLINE = 50
 SERIES_MAX = 1000
 """The maximum number of series (requests with those that they need) that step 4 sends while it gets errors."""
 WRITE, READ = "(write)", "(read)"
-"""`_run_steps` takes steps of three kinds: a new write, the object's reads, or the name of another write action."""
+"""In the methods below, a `step` says what to send to an object: WRITE for a new write, READ for its final reads, or
+the name of another write action, such as "remove".
+"""
 
 
 class Recovery:
@@ -74,10 +79,10 @@ class Recovery:
         self._observer, self._faults = observer, faults
         self._plan, self._backend, self._recorder = observer.plan, faults.backend, observer.recorder
         self._values = count(FIRST_VALUE)
-        self._spare = stocks_of(self._plan)
+        self._spare = stocks_of(self._plan)  # unsent operations of the plan, which supply values for a user's actions
         self._healed_at = self._backend.now()
         self._written: list[Op] = []  # the new writes that nodes have acknowledged
-        self._shows_new_writes = True  # if none shows, no single worker is to blame
+        self._shows_new_writes = True  # False if step 2 finds none of the new writes; step 5 is then pointless
         self._repeats_load = self._plan.recovery is not None and self._plan.recovery.repeats_load
         self._refused: list[Series] = []  # the user's actions that are still refused after a deadline
         self._timeout_ns = self._plan.operation_timeout_ns
@@ -91,11 +96,12 @@ class Recovery:
         if (self._refused or not has_served) and await self.operator():
             has_served = await self._serves_again()
         if has_served and self._shows_new_writes and any(role.workers for role in self._plan.roles):
-            ending = self._history_since_final_reads
-            await WorkerTurns(self._observer, self._faults, self._values, self._spare, ending).take_turns()
+            recent_history = self._history_since_final_reads
+            await WorkerTurns(self._observer, self._faults, self._values, self._spare, recent_history).take_turns()
 
     async def _serves_again(self) -> bool:
         """Take steps 1 to 4, and return whether they have succeeded."""
+        # New writes are made from a workload's example writes (`example[0]`), so its code must be available.
         objects = [entry for entry in self._plan.objects if entry.has_code and workload_of(entry).example[0]]
         # The first object of each workload stands for all of them.
         samples = {entry.workload or entry.type: entry for entry in reversed(objects)}.values()
@@ -271,28 +277,28 @@ class Recovery:
             if not any(nodes for _, _, nodes in waiting):
                 return True
             only_silent_nodes_left = observer.given_up.issuperset(node for _, _, nodes in waiting for node in nodes)
-            is_over = rounds >= ROUNDS_MIN and (backend.now() >= until or only_silent_nodes_left)
+            is_time_up = rounds >= ROUNDS_MIN and (backend.now() >= until or only_silent_nodes_left)
             # Indexing the history is slow, so ask the checker only after rounds 1, 2, 4, 8 and so on, and at the end.
-            if (is_over or rounds.bit_count() == 1) and self._may_end(is_over=is_over):
+            if (is_time_up or rounds.bit_count() == 1) and self._may_stop_retrying(is_time_up=is_time_up):
                 return True
-            if is_over and not only_silent_nodes_left and self._extend_timeout():
+            if is_time_up and not only_silent_nodes_left and self._extend_timeout():
                 continue
-            if is_over:
+            if is_time_up:
                 if only_silent_nodes_left or is_extended or not self._is_busy(since=self._healed_at):
                     break
                 until, is_extended = backend.now() + observer.busy_extra_ns, True
             await sleep(backend, self._pause_ns)
         return False
 
-    def _may_end(self, *, is_over: bool) -> bool:
+    def _may_stop_retrying(self, *, is_time_up: bool) -> bool:
         """Return whether the retries can stop, because the checker has nothing to report.
 
         If no request of the whole run has succeeded, the checker demands nothing.  But the system may only need more
-        time, so the retries then continue until `is_over`.
+        time, so the retries then continue until `is_time_up`.
         """
         evidence = Evidence(self._recorder.history)
         has_served = any(op.ok for op in (*evidence.operations, *evidence.recovery))
-        return (has_served or is_over or not self._repeats_load) and not any(not_recovered(evidence))
+        return (has_served or is_time_up or not self._repeats_load) and not any(not_recovered(evidence))
 
     def _nodes_for(self, entry: ObjectEntry, step: str) -> tuple[int, ...]:
         """Return the core nodes that get this step.  Among the idle nodes, those that a fault has hit come first."""
@@ -302,7 +308,7 @@ class Recovery:
             return core
         evidence = Evidence(self._recorder.history)
         action = workload_of(entry).a_write[0] if step == WRITE else step
-        serving = evidence.serving(entry.type, action)
+        serving = evidence.serving(entry.type, action)  # which nodes served it in the load, and if several at a time
         if not serving.side_by_side:  # only the leader may take the write, and any node may lead now
             return core
         idle = [node for node in core if node not in serving.nodes]

@@ -16,6 +16,10 @@ node anyway, such as a poll.
 
 Transactions write the keys of the load again, and a bank gets a transfer from each account.  If a lock is refused while
 a client may still hold it, a lock with a new name is tried instead.
+
+The values come from two sources.  A workload with example writes (`example[0]`) can make a write of any new number.
+For other actions, the plan has *spare operations*, which the workload has generated but the load has not sent.  A
+`Stock` has those of one action.  An outcome is "ok", "fail" (refused) or "info" (unknown, as after a timeout).
 """
 
 from __future__ import annotations
@@ -95,7 +99,7 @@ class RepeatedLoad:
         self._last_outcome = ""
         self._known: dict[str, Any] = {}  # by object, what the answers have shown, such as a register's value
         self._maybe_held: set[str] = set()  # the locks that a client, or an earlier try, may still hold
-        self._replaced: set[str] = set()  # those of them that were refused, so that new locks are used instead
+        self._replaced_locks: set[str] = set()  # those of them that were refused, so that new locks are used instead
 
     def series_of(self, load: Evidence, objects: Sequence[ObjectEntry]) -> list[Series]:
         """Return the series that repeat what the load has done to these objects."""
@@ -207,7 +211,7 @@ class RepeatedLoad:
         The list is empty if the object is a lock that may be held, and the subject accepts no new object in its place.
         """
         entry, workload = series.entry, workload_of(series.entry)
-        if entry.name in self._replaced and not (self._plan.recovery and self._plan.recovery.new_objects):
+        if entry.name in self._replaced_locks and not (self._plan.recovery and self._plan.recovery.new_objects):
             return []
         if series.node is not None:
             return [series.node]
@@ -226,7 +230,7 @@ class RepeatedLoad:
         if not series.follows_write:
             return await self._send_main_request(series, entry.name, number, node)
         value = next(self._values)
-        name = f"{entry.name}-{value}" if entry.name in self._replaced else entry.name
+        name = f"{entry.name}-{value}" if entry.name in self._replaced_locks else entry.name
         action, written = workload.new_write(value)
         outcome = await self._send_request(entry, name, (action, written, None), number, node)
         if outcome != "ok":
@@ -234,10 +238,11 @@ class RepeatedLoad:
             if workload.turn and outcome == "info":
                 self._maybe_held.add(entry.name)
             elif entry.name in self._maybe_held:
-                self._replaced.add(entry.name)
+                self._replaced_locks.add(entry.name)
             return False
         if series.request is None:
             return True
+        # `after_write` has, for each other write action, a value with which it must succeed after the new write.
         action, after_write = series.request[0], workload.after(written)
         if not series.spare:
             series = series._replace(request=(action, after_write[action], None))
@@ -275,7 +280,7 @@ class RepeatedLoad:
         workload = workload_of(entry)
         action, value, seen = request
         value = _with_new_numbers(value, self._values)
-        if seen is not None and workload.chooses:
+        if seen is not None and workload.chooses:  # `seen` is a random number that picks from what earlier reads showed
             chosen = workload.chooses(self._known.get(name), action, value, seen)
             if chosen is None:
                 return "ok"
@@ -315,7 +320,7 @@ def _series_on(
         if action not in workload.reads and (action in served or workload.turn)
     ]
     yield from writes or [Series(entry, None, follows_write=True)]
-    if workload.covering_writes:
+    if workload.covering_writes:  # a function that gives new writes to the keys that the load has written
         covering = workload.covering_writes([(op.value, op.ok) for op in sent if op.action == write])
         yield from (Series(entry, (write, value, None), follows_write=False) for value in covering)
 

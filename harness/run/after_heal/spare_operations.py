@@ -6,10 +6,12 @@ generated, but that the load does not send.
 
 The supply of writes can run out.  A user's system may reject a value that it has seen, and a user's checker may report
 it as a duplicate.  So a user's write that may have taken effect is never sent again.  Reads can be reused.  So can
-`fenced-write`, the only spare write of the bundled workloads, which is judged by its token.
+`fenced-write`, the only spare write of the bundled workloads.  It writes under a lock, and is judged by the lock's
+fencing token, so its value need not be unique.
 
-Callers try a request again and again until a deadline.  `Stock` rations the operations, so that some are left for a try
-at the deadline.
+The caller tests an action with a *series*: one request, with those that it needs before and after it.  A *round* sends
+the series to each node until one serves it, and failed rounds are retried until a deadline.  Each request may use up an
+operation.  `Stock` rations them, so that some are left for a last round at the deadline.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from harness.plan.plan import Plan
 from harness.plan.workloads.workload import Draft
 
 RESERVE_SHARE = 0.125
-"""The share of the operations that is reserved for retries.  No new test begins once only these are left."""
+"""The share of the operations that is reserved for retries.  No new series begins once only these are left."""
 SPENDING_SHARE = 0.125
 """The share of the remaining operations that the retries of one request should use up by their deadline."""
 
@@ -35,7 +37,7 @@ class Stock:
 
     @property
     def allows_new_series(self) -> bool:
-        """Whether more than the reserve is left, so that a new test (a `Series` of the repeated load) may begin."""
+        """Whether more than the reserve is left, so that a new series may begin."""
         return len(self.left) > self._reserve
 
     def advance(self, *, may_repeat: bool) -> None:
@@ -48,7 +50,7 @@ class Stock:
             self.left.append(used)
 
     def pause_ns(self, used_in_round: int, time_left_ns: int) -> int:
-        """Return how long to pause after a failed round of tries that has used `used_in_round` operations.
+        """Return how long to pause after a failed round that has used `used_in_round` operations.
 
         For example, with 80 operations left, retries may spend 10.  A round that has used 2 is followed by a pause of a
         fifth of the remaining time.

@@ -65,15 +65,20 @@ Away = dict[str, list[int]]
 class WorkerTurns:
     """Gives each worker of a run its turns.
 
-    `values` yields unused numbers for new writes, and `spare` has the plan's unused operations.  `ending` returns the
-    history since the final reads began.
+    `values` yields unused numbers for new writes, and `spare` has the plan's unused operations.  `recent_history`
+    returns the history since the final reads began.
     """
 
     def __init__(
-        self, observer: Observer, faults: Faults, values: Iterator[int], spare: Stocks, ending: Callable[[], History]
+        self,
+        observer: Observer,
+        faults: Faults,
+        values: Iterator[int],
+        spare: Stocks,
+        recent_history: Callable[[], History],
     ) -> None:
         self._observer, self._faults, self._backend, self._plan = observer, faults, faults.backend, observer.plan
-        self._values, self._spare, self._ending = values, spare, ending
+        self._values, self._spare, self._recent_history = values, spare, recent_history
         self._fault_numbers = count()
         self._load = Evidence(observer.recorder.history)
 
@@ -184,12 +189,12 @@ class WorkerTurns:
 
         Return whether that was in time.
 
-        A slow worker may first do the jobs of earlier turns.  Each of those restarts its time, and it gets no more work
-        meanwhile.  But they do not end the turn, because a later stage of a pipeline may show what another worker has
-        done.
+        A slow worker may first do the jobs of earlier turns.  Each such job restarts the time limit, and no more work
+        is submitted meanwhile.  But an old job does not pass the turn: in a pipeline, another worker may have done it,
+        and a later stage shows it only now.
 
         A last turn goes into *overtime* when its time is over.  It has failed by then, but in the simulator it
-        continues for the plan's long wait, so that the verdict can tell a slow worker from a stuck one.
+        continues for a long virtual time (`long_wait`), so that the verdict can tell a slow worker from a stuck one.
         """
         backend, started_at = self._backend, self._backend.now()
         overtime_timer = LongWaitTimer(self._observer, backend, since=started_at)
@@ -201,13 +206,13 @@ class WorkerTurns:
             asked_at = backend.now()
             for entry in entries:
                 await self._read_results(entry, target_nodes, written)
-            ending = Evidence(self._ending())
-            *_, turn = turns(ending)
-            entries = undone(ending, turn)
+            evidence = Evidence(self._recent_history())
+            *_, turn = turns(evidence)
+            entries = undone(evidence, turn)  # the objects on which no work of this turn shows as done yet
             if not entries:
                 return not is_overtime
-            shown = numbers_shown(ending, turn)
-            if shown_before is not None and shown != shown_before:
+            shown = numbers_shown(evidence, turn)
+            if shown_before is not None and shown != shown_before:  # the worker has finished a job of an earlier turn
                 deadline_at, next_write_at = asked_at + within_ns, asked_at + self._observer.deadline_ns // 2
             shown_before = shown
             if asked_at >= deadline_at and not is_overtime:
@@ -240,6 +245,7 @@ class WorkerTurns:
         """
         served = {op.action for op in self._load.on(entry.name)[0] if op.ok}.difference(entry.reads)
         stocks = self._spare.get(entry.workload, {}).items()
+        # `left[0]` is the next spare operation, as (action, value, seen).  It has a `seen` if it depends on a read.
         return [action for action, stock in stocks if action in served and stock.left and stock.left[0][2] is None]
 
     def _example_write(self, entry: ObjectEntry, node: int, number: int) -> Op | None:

@@ -29,7 +29,10 @@ from harness.support.activity import doing
 from harness.support.errors import BadInput
 
 CONTROL_RUN_DESCRIPTION = "The load of another run, later and without faults."
-"""The field `shows` of a control run's plan.  It also marks the plan, so that a control run gets no control run."""
+"""The description of a control run's plan, which plans keep in the field `shows`.
+
+It also identifies a control run, so that it gets no control run of its own.
+"""
 
 
 def needs_control_run(plan: Plan, verdict: Verdict) -> bool:
@@ -47,7 +50,9 @@ def record_control_run(plan: Plan, recorder: Recorder, now: int, run: Callable[[
     `run` runs a plan on a new cluster.  Return whether a result was recorded.
     """
     evidence = Evidence(recorder.history)
+    # A workload that lists its `refusable` actions has already said which refusals are correct, and needs no such run.
     has_refusals = any(not refusal.entry.refusable for refusal in lasting_refusals(evidence))
+    # An action of a user's workload is late if it has answered, but only after the clients' timeout.
     if not has_refusals and not recovery.late_users_actions(evidence):
         return False
     # In reverse order, the earliest failure of each action is the one that stays in the dict.
@@ -73,5 +78,5 @@ def _control_plan(plan: Plan, delay_ns: int) -> Plan:
         operations=operations,
         load_ns=plan.load_ns + delay_ns,
         faults=(),
-        enough_ns=None,
+        enough_ns=None,  # never end the load early
     )

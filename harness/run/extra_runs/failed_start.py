@@ -10,7 +10,7 @@ Two kinds of failed start prove nothing against the subject, and always count as
 - The start timed out on a slow or lossy network.  A first election may take longer than `start_s` there by chance.
 - The node made a system call that the simulator lacks, and the nodes did not make it with the seed that started.
 
-Cannot see: a bug that makes the start fail so often that none of the tried seeds starts.
+If a bug makes the start fail so often that none of the tried seeds starts, it is mistaken for bad input.
 """
 
 from __future__ import annotations

@@ -159,7 +159,11 @@ def _same_on_each_node(read: Op, node: int) -> Op:
 
 
 def _writable_objects(plan: Plan) -> list[ObjectEntry]:
-    """Return the objects of bundled types that have a write which is possible at any time."""
+    """Return the objects to which the probes may write.
+
+    An object qualifies if its workload is bundled with the harness (`has_code`, and not `imported` from a user's
+    module), and lists example writes (`example[0]`).  The first of those is possible at any time.
+    """
     return [entry for entry in plan.objects if entry.has_code and not entry.imported and workload_of(entry).example[0]]
 
 

@@ -8,7 +8,7 @@ the node was sent a snapshot, and not the log of the writes that it missed:
 - The node received enough bytes for the last value of each object, but far too few for all the values that it missed.
   The backend counts these bytes on `sim`, and for subjects with an adapter.
 
-Cannot see: a snapshot that comes later than CATCH_UP_NS, or one as large as the log that leaves no sign in the files.
+A snapshot is missed if it comes later than CATCH_UP_NS, or if it is as large as the log and leaves no sign in files.
 """
 
 from __future__ import annotations

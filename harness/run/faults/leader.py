@@ -127,6 +127,7 @@ def aim_at_leader(planned: PlannedFault, leader: int, electable: int) -> Planned
     if isinstance(fault, LinksFault):
         fault = replace(fault, links=rotated(fault.links, leader, electable))
     elif isinstance(fault, NodesFault):
+        # `raised` rotates one node number, and `rotated` does that for both ends of each link.
         nodes = tuple(sorted(raised(node, leader, electable) for node in fault.nodes))
         fault = replace(fault, nodes=nodes)
         if nodes != (leader,):

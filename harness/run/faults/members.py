@@ -80,7 +80,7 @@ class NodeControl(Protocol):
 
 async def wait_until_removable(run: RunState, node: int | None = None) -> None:
     """Wait until `node` is a member and a majority would remain without one more node, or until the heal."""
-    voters = run.plan.electable
+    voters = run.plan.electable  # the number of voting nodes, which are the cluster's first nodes
     while run.healed_at is None:
         absent = [voter for voter in range(voters) if voter in run.recorder.excused]
         if node not in absent and len(absent) < (voters - 1) // 2:

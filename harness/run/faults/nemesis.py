@@ -14,6 +14,8 @@ The *actor* is the object that has `start` and `stop`.  A simple fault is its ow
 
 `start` and `stop` return a *proof*: a dictionary of what they have observed.  Its key "bites" is the number of *hits*,
 the observed effects of the fault, such as dropped packets.  A required fault without a hit makes the verdict unknown.
+
+A *reactive* fault watches the simulated nodes, and decides during the run which child faults to start.
 """
 
 from __future__ import annotations
@@ -107,7 +109,9 @@ class Faults:
 
     def schedule(self) -> None:
         """Set a timer for each fault that starts at a fixed time."""
-        if self.timetable.may_wait:  # these timers come first, because a fault may be due at a checkpoint
+        # On real nodes, the plan's clock may stop for a slow restart.  The timers that check this are set first, so
+        # that they fire before a fault that is due at the same time.
+        if self.timetable.may_wait:
             for checkpoint in checkpoints(self.plan):
                 self.timetable.call_at(checkpoint.at_ns, partial(self._on_checkpoint, checkpoint))
         for planned in self.plan.faults:
@@ -115,7 +119,10 @@ class Faults:
                 self.timetable.call_at(planned.start.at_ns, partial(self._inject_unless_healed, planned))
 
     def _on_checkpoint(self, checkpoint: Checkpoint) -> None:
-        """Stop the plan's clock if a fault is late, as when a real node has not finished its restart."""
+        """Stop the plan's clock if a fault is late, as when a real node has not finished its restart.
+
+        A checkpoint is a time by which one fault must have started or ended: see `harness.run.timetable`.
+        """
         if (injection := self.injection_of(checkpoint.fault)) is None:
             return
         stage = injection.started if checkpoint.stage == "started" else injection.ended
@@ -276,7 +283,7 @@ class Injection:
     async def _aim_at_leader(self) -> bool:
         """Move the fault to the current leader.  If there is none, skip the fault and return False."""
         timeout_ns = max(LEADER_TIMEOUT_NS, self._faults.plan.cluster.deadline_ns)
-        electable = self._faults.plan.electable
+        electable = self._faults.plan.electable  # the number of nodes that can lead
         # With `leader_of`, the fault reuses the leader that an earlier fault has found.
         earlier = self._faults.injection_of(self.planned.leader_of) if self.planned.leader_of else None
         found: int | str | None = None if earlier is None else earlier.leader
@@ -376,6 +383,7 @@ class Injection:
             if isinstance(error, RuntimeError) and "event loop" in str(error):  # asyncio has no class for this error
                 problem += "; asyncio does not run here, so wait with nemesis.sleep"
             # A node or a backend may refuse the start.  After any other error, the state of the cluster is not known.
+            # The key "fault_lost" says that, and makes the verdict unknown.
             refused = isinstance(error, OperationFailed | Unsupported) and not self.started.done
             raise NotDone(problem, {} if refused else {"fault_lost": f"{self.planned.what}: {problem}"}) from None
 
@@ -402,6 +410,7 @@ class Injection:
         if self._in_plan:
             self._record("injected", {}, planned.what)
             return
+        # `needs` lists the capabilities that a backend must have to inject the fault.
         evidence: Proof = {"needs": ",".join(planned.fault.needs())}
         if self._from_reactive_fault:
             evidence[PLANNED_FAULT_KEY] = msgspec.json.encode(storable(planned)).decode()

@@ -117,8 +117,16 @@ class Client:
 
     It passes each invocation and completion to `record`, and gets the ids of retried operations from `number`.
     `objects` has the plan's objects by name, from which it learns their workloads.  A caller that wants the next
-    completion puts a future into `answered`.  `answered_late` is called if a request succeeds after its timeout.  The
-    other optional arguments are state that the clients of a run share.
+    completion puts a future into `answered`.  `answered_late` is called if a request succeeds after its timeout.
+
+    The other optional arguments are state that the clients of a run share:
+
+    - `twins` diverts some writes to the nodes that have a twin.
+    - `following` knows the current leader, for operations that must go to it.
+    - `pauses` says on which nodes a fault keeps the clients from sending.
+    - `chain` turns the writes that the plan marks as `chained` into compare-and-sets.
+    - `acknowledgements` counts the successful writes.
+    - `timetable` is the plan's clock, which says when a request is due.
     """
 
     def __init__(
@@ -229,6 +237,7 @@ class Client:
         """
         self._closed = True
         now = self._timetable.now()
+        # An operation's field `closed` marks a closed-loop load, and has nothing to do with closing this client.
         abandoned = sum(len(batch) for batch in self._queue if not batch[0].closed and batch[0].at_ns <= now)
         self._queue.clear()
         return abandoned
@@ -241,7 +250,7 @@ class Client:
         self._node = self._node_for(request[0])
         if self._node != request[0].node:
             request = [replace(operation, node=self._node) for operation in request]
-        instance, on_answer = request[0].node, self._complete
+        instance, on_answer = request[0].node, self._complete  # the instance is the node itself, or its twin
         if self._twins and self._may_divert(request[0]) and (diverted := self._twins.divert(request[0].id)):
             node, instance = diverted
             on_answer = self._complete_as_unknown
@@ -329,7 +338,7 @@ class Client:
             self._process_number += 1
             outcome = "fail" if is_read else outcome
 
-        if outcome == "ok" and workload.knows:
+        if outcome == "ok" and workload.knows:  # a function that updates what the client knows of the object
             known = self._known.get(first.object)
             self._known[first.object] = workload.knows(known, first.action, first.value, answer.value)
             if "cas" in workload.refusable:
@@ -355,7 +364,7 @@ class Client:
             self._pauses.on_acquired(first.node)
         if outcome == "ok" and not is_read and self._acknowledgements is not None:
             self._acknowledgements.count(first.node)
-        retry_node = request[0].again
+        retry_node = request[0].again  # where the plan wants a write with an unknown outcome to be retried
         if answer.outcome == "info" and retry_node is not None and not self._closed:
             self._invoke(self._retry_request(request, retry_node))
         self.send_next()
@@ -434,6 +443,7 @@ class Clients:
 
         batches = requests_of(operations)
         wants_all = wanted is bool  # the default
+        # A client that never hands a request to a spare client (`any_client`) can get them all now, and time itself.
         with_fixed_client = [batch[0] for batch in batches if not batch[0].any_client]
         self_timed_clients = {first.client for first in with_fixed_client if wants_all and (real_time or first.closed)}
         requests_by_client: dict[str, list[Batch]] = {}

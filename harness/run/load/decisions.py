@@ -47,6 +47,7 @@ class Decisions:
         self._plan, self._backend, self._recorder = plan, backend, recorder
         self._every_ns = plan.decisions_every_ns or 0
         byzantine = byzantine_seats(plan)
+        # `plan.electable` is the number of nodes that take part in consensus.  They are the cluster's first nodes.
         self._nodes = [node for node in range(plan.electable) if node not in byzantine] if self._every_ns else []
         self._is_polling = False
         self._healed_at: int | None = None
@@ -90,7 +91,8 @@ class Decisions:
     def take(self, node: int, shown: Shown) -> None:
         """Record the decisions in a node's answer that are not yet recorded.
 
-        Of a node's malformed answers, record the first.
+        `shown` is {"decisions": [[height, value], ...]}, or {"problem": text} if the answer was malformed.  Only the
+        first problem of each node is recorded.
         """
         if node not in self._nodes:
             return

@@ -4,7 +4,7 @@
 modules are followed recursively.  An installed package is only named.  The standard library and the harness are left
 out.
 
-Cannot see: an import whose name is computed, as with `importlib.import_module`.
+An import whose name is computed, as with `importlib.import_module`, is not found.
 """
 
 from __future__ import annotations

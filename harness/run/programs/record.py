@@ -7,7 +7,7 @@ The first word of a command is often only a runtime.  So the jars, classes and s
 programs too: `java -cp lib/raft.jar Server` gives both `java` and `raft.jar`.  So do a container's image, and the
 modules of a Python program with the packages that they import.
 
-Cannot see: what a wrapper script starts.
+A program that only a wrapper script starts is not found.
 """
 
 from __future__ import annotations

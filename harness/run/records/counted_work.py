@@ -11,7 +11,7 @@ the examples on a current server core.  There, most runs take between half and t
     execute(plan)
     print(meter.work_s)
 
-Cannot see: what a subject computes between two events.  A slow signature costs as much as a fast one.
+What a subject computes between two events is not counted.  So a slow signature costs as much as a fast one.
 """
 
 from __future__ import annotations

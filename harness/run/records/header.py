@@ -142,6 +142,7 @@ def _compared_fields(header: Header, plan: Plan) -> list[tuple[str, Any, Any]]:
     """Return (field, value in the header, value by the plan) for each field that the plan decides."""
     byzantine = byzantine_seats(plan)
     simulated = has_virtual_time(header.backend)
+    # Only the simulated reference mesh, which has no subject file, is sure to offer the data for every checker.
     may_lack_offers = not simulated or (header.subject is not None and header.subject.file != "")
     # Accept a check as left out only if `header_for` could have had a reason for that.
     may_be_left_out = {

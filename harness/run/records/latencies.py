@@ -1,7 +1,8 @@
 """Reduces a run's latencies to two histograms, so small that the store can keep them for each run of a sweep.
 
 There is one for each *window*: "calm" has the requests without a fault, and "faulted" those during a fault or the
-recovery from it.  A `Wait` is the time for which one request has waited.
+recovery from it.  A `Wait` is the time for which one request has waited.  Its `least_ns` is the part of
+that time which the subject has certainly caused.
 
 The report needs histograms because the percentiles of several runs cannot be averaged, while histograms can be added.
 Each is a compressed HdrHistogram of microseconds, with two significant digits.

@@ -29,8 +29,9 @@ class Packed(msgspec.Struct, frozen=True, kw_only=True):
     - `harness`: the version of the harness that packed the run.
     - `is_shrunk`: whether the plan is the smallest one that the shrinker found.
     - `trace_hash`: the hash of a replay from the folder, or None if no such replay has shown the failure.
-    - `tries`, `failed_tries`: a replay tests another build of the subject with several runs.  The packed build has
-      failed in `failed_tries` of the first `tries` of these.
+    - `tries`, `failed_tries`: how often the failure occurs.  `knhk pack` ran the plan with `tries` other seeds, and
+      `failed_tries` of these runs failed in the same way.  To check a fix, a replay runs the new build with other
+      seeds, too.  The rarer the failure was, the more of those runs must pass.
     - `files`: for a subject with images to build, the SHA-256 of each of its files.  If one has changed, a replay
       builds the images again.
     """

@@ -84,8 +84,8 @@ class Retried(msgspec.Struct, frozen=True):
 class RunDirectory:
     """Writes the files of one run.  The constructor creates the directory, and raises BadInput if it cannot.
 
-    The other methods raise nothing, because a full disk must not cost the verdict.  Instead, `unstored` names the first
-    file that could not be written, and the reason.
+    The other methods raise nothing, so that the user gets the verdict even on a full disk.  Instead, `unstored` names
+    the first file that could not be written, and the reason.
     """
 
     def __init__(self, path: Path) -> None:
@@ -232,7 +232,8 @@ class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     A sweep does not keep a run that has passed, or whose failure duplicates a stored run.  In the second case,
     `fingerprint` identifies that failure.
 
-    `figures` and `unmet` come from `harness.run.records.figures`, and `latencies` from `harness.run.records.latencies`.
+    `figures` has the checkers' main measurements, and `unmet` the checks that did not end as the campaign expects (see
+    `harness.run.records.figures`).  `latencies` has encoded histograms (see `harness.run.records.latencies`).
     `untested` names the checkers and actions that the run did not test.  `sometimes` says for each situation that
     should sometimes occur whether it did.  `transport` is empty if the nodes used none of the harness's transports.
 
@@ -284,7 +285,7 @@ class Presented(msgspec.Struct, frozen=True):
 def note_presented(store: Path, run: Path | None) -> None:
     """Note the failure that a sweep has printed, so that `knhk show` explains the same one.
 
-    None means that it passed.
+    A `run` of None means that the sweep has passed.
     """
     presented = Presented(f"{run.parent.name}/{run.name}" if run else "", stamp())
     with suppress(OSError):  # without the note, `show` takes the newest failure

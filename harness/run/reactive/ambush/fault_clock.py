@@ -108,7 +108,10 @@ class FaultClock:
         self.lift(old_faults)
 
     def start_lying(self, fault: Liar) -> list[ChildFault]:
-        """Start the Byzantine nodes' lies.  Return a list for `lift`, which gets the fault once it has started."""
+        """Have the Byzantine nodes send forged messages.
+
+        Return a list to pass to `lift` later.  It is empty at first, and the fault is appended when it starts.
+        """
         started: list[ChildFault] = []
         self.call_soon(self._start, fault, fault.describe(node_words(fault.nodes)), started)
         return started
@@ -173,7 +176,11 @@ class FaultClock:
     # What is allowed
 
     def _is_allowed(self, capability: str, name_in_roles: str, node: int) -> bool:
-        """Return whether the ambush has this capability, and the node's role lists the fault in its `faults`."""
+        """Return whether the ambush may use a fault on `node`.
+
+        A fault has two names.  `capability`, such as "kill-keep", must be among those that the subject tolerates.
+        `name_in_roles`, such as "kill", must be in the `faults` of the node's role.
+        """
         roles = self.plan.roles
         return capability in self._capabilities and (not roles or node in exposed(roles, name_in_roles))
 

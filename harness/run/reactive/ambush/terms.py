@@ -1,8 +1,9 @@
 """The ambush for a subject with a leader: deposes one leader after another, each at a drawn moment.
 
-`Ambusher` starts a `TermRunner` with the plan's script.  The script has one `faults.ambush_script.LeaderTerm` for each
-leader, which gives the choices below.  The runner first waits until the cluster serves, and lets `leader_detector`
-learn what a leader sends.  Then it goes through this cycle:
+An *ambush* is a fault that times partitions and restarts by the nodes' messages.  `Ambusher` starts a `TermRunner` with
+the plan's script.  The script has one `faults.ambush_script.LeaderTerm` for each leader, which gives the choices below.
+The runner first waits until the cluster serves, and lets `leader_detector` learn what a leader sends.  Then it goes
+through this cycle:
 
 1. **A node is elected.**  It gets reads of the latest acknowledged writes, and new writes.
 2. **It is deposed:** at once, after some messages, at its first acknowledged write, or after a while.  A new partition
@@ -17,6 +18,17 @@ Two more events get a reaction at any time:
 - **A node sends news:** a kind of message that its link has not carried lately, such as a vote.  The node may then be
   restarted, which tests that it remembers its vote.  Or it may get old messages.
 - **A write succeeds.**  It is read on each other node that may think it leads, to catch a stale read.
+
+These fields of a term choose among the variants:
+
+    fall          when the leader is deposed: "at-once", "at-message", "at-answer" or "later"
+    then          the next majority is "with-it" or "without-it" (the leader), or "rivals" come first
+    narrow        the next majority shares as few nodes as possible with the last one
+    scattered     the nodes outside the majority cannot reach each other either
+    hasty         the followers restart when the leader is deposed
+    late_writes   the number of writes that the leader gets after it is deposed
+
+`restarts`, `old_messages`, `repeats` (news arrives twice) and `floods` (many old messages, not a few) are chances.
 
 Times are in *rounds*.  One round is about the subject's election timeout.
 """
@@ -68,9 +80,9 @@ class TermRunner:
         self._random = Random(0)
         self._generation = 0  # counts elections and partitions, so that outdated timers can be ignored
         self._leader: int | None = None
-        self._old_leader_to_read: int | None = None
+        self._old_leader_to_read: int | None = None  # a deposed leader that may not have noticed yet
         self._majority: list[int] = []
-        # What the current leader is deposed at:
+        # The conditions that depose the current leader: a number of its messages, or its first acknowledgement.
         self._messages_until_deposed = 0
         self._last_counted_at = 0
         self._deposes_at_answer = False
@@ -80,7 +92,7 @@ class TermRunner:
         self._rival_requests: list[Step] = []  # their requests for votes, until the next partition
         self._first_write_done: Future[None] = Future()
         self._last_news_at: dict[int, int] = {}
-        self._last_cross_read: tuple[int, int] | None = None  # the generation, and the node that took the write
+        self._last_cross_read: tuple[int, int] | None = None  # the generation and writer in `_read_on_other_leaders`
 
     def start(self) -> None:
         self._clock.listen(["send"], self._on_message)
@@ -197,7 +209,11 @@ class TermRunner:
             self._depose_soon()
 
     def _read_on_other_leaders(self, writer: int, write: Write) -> None:
-        """Read an acknowledged write on each other node that may think it leads.  Skip further writes of `writer`."""
+        """Read an acknowledged write on each other node that may think it leads.
+
+        Of several writes in a row that `writer` acknowledges, only the first is read, until the next election or
+        partition.
+        """
         if self._last_cross_read == (self._generation, writer):
             return
         self._last_cross_read = self._generation, writer
@@ -230,7 +246,7 @@ class TermRunner:
             self._last_counted_at = self._clock.now()
         self._deposes_at_answer = when == "at-answer" and self._requests.gets_answers
         if term.reads and (last_write := self._requests.last_acknowledged):
-            self._requests.read_watched(leader)
+            self._requests.read_watched(leader)  # reads the latest writes that earlier leaders have acknowledged
             reachable = [node for node in self._nodes if self._is_open((leader, node))]
             self._requests.read(self._random.choice(reachable), last_write)
         self._requests.write(leader, writes)

@@ -81,7 +81,7 @@ class TrapRunner:
         """
         clock, node = self._clock, message.node
         peers = [peer for peer in self._nodes if peer != node]
-        if trap.fault == "restart-unheard" and clock.may_restart(node):  # first drop its messages in flight
+        if trap.fault == "restart-unheard" and clock.may_restart(node):  # no peer gets what the node has just sent
             clock.partition_for(0, [(node, peer) for peer in peers], in_flight=True)
         if trap.fault in ("restart", "restart-unheard") and clock.restart(node, after_rounds=trap.length):
             return True

@@ -14,6 +14,10 @@ which has one `faults.ambush_script.ViewChange` for each change.  The runner bri
 4. **Lie.**  During the change, the Byzantine nodes send volleys of forged messages.  As the old leader, a Byzantine
    node lies from step 1 on.
 
+In a `ViewChange`, `step` is the number of the phase at which the view is interrupted, and `further_breaks` is the
+number of following views that are interrupted too.  With `keeps_witness`, step 3 leaves the witnesses connected.
+`ProposalTracker` infers the leader and the phases from the messages, and must not learn from those during a fault.
+
 Times are in *rounds*.  One round is about the subject's view timeout.
 """
 

@@ -60,7 +60,7 @@ class FaultClock:
         self._last_slot_at = 0
         self._waiter: _StepWaiter | None = None
         self._has_seen_sync = False
-        self._kinds_seen: set[str] = set()  # of the steps that the current `wait_for_steps` has counted
+        self._kinds_seen: set[str] = set()  # the message kinds or file names that this `wait_for_steps` has counted
         needs_receives = any(scene.awaited == "news" for scene in scenes.script)
         self._actions = [action for action in Scenes.listens_to if needs_receives or action != "receive"]
 
@@ -83,6 +83,7 @@ class FaultClock:
             waiter.step.set(step)
 
     def _is_awaited(self, step: Step, awaited: Awaited) -> bool:
+        """Return whether `step` is of the kind `awaited`: "message", "news", "sync" or "file"."""
         if step.action == "send":
             return awaited == "message"
         if step.action == "receive":  # "news" is a kind of message that has not come yet during this wait
@@ -96,7 +97,10 @@ class FaultClock:
     async def wait_for_steps(
         self, nodes: Collection[int], awaited: Awaited, count: int, *, timeout_rounds: float
     ) -> Step | None:
-        """Wait until these nodes have taken `count` such steps.  Return inside the last, or None after the timeout."""
+        """Wait until `nodes` have together taken `count` steps of the kind `awaited`.
+
+        Return the last step while its node is still in the middle of it, or None after the timeout.
+        """
         deadline = self.now() + self.to_ns(timeout_rounds)
         step = None
         self._kinds_seen.clear()

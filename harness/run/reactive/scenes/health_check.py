@@ -6,6 +6,7 @@ and `read_each_node` after it.  Both retry until the run's deadline for recovery
 This check gives no verdict, and only decides whether the next scene may begin.  Its requests go into the history, where
 the checkers find a stale read or a lost write.  It does not read nodes that a partition of the plan isolates.
 
+The *core* nodes (`plan.core`) are those that must recover.  `plan.takers` are those that get the clients' requests.
 Times are in *rounds*.  One round is about the subject's election timeout.
 """
 

@@ -1,7 +1,8 @@
 """Plays one scene: a short fault, with the state and the event that lead up to it.
 
-`SceneRunner` creates a `ScenePlayer` for each scene of the plan's script.  `faults.kinds.scene_script.Scene` has the
-drawn values, and `ScenePlayer.play` goes through these parts:
+Many bugs show only if a fault comes just after a certain event, and faults at random times seldom do.  A scene arranges
+that.  `SceneRunner` creates a `ScenePlayer` for each scene of the plan's script.  `faults.kinds.scene_script.Scene` has
+the drawn values, and `ScenePlayer.play` goes through these parts:
 
     1. state       take nodes away, and send a burst of writes       node 2 is down; 40 writes
     2. event       a request, an operator's action, or a return      node 2 starts again
@@ -12,6 +13,22 @@ drawn values, and `ScenePlayer.play` goes through these parts:
 
 A *step* is a message that a node sends or receives, or a call on a file.  Times are in *rounds*, and one round is about
 the subject's election timeout.  The history gets one line that describes the scene, much like the right column above.
+
+These fields of a scene choose its variants:
+
+    absence, absent   a "kill" or a "partition" in part 1, and the position of the node that it takes away
+    node              the position of the node at which the event happens
+    leader_goes       the leader is partitioned away just before a node returns in part 2
+    holds             partitions delay the messages until they end, and do not drop them
+    helper_goes       before part 5, the busiest other node is partitioned away, so that it cannot repair a victim
+    restarts_again    in part 6, the victims are killed and started again
+
+A *position* names a node relative to the leader: 0 is the leader, and 1, 2 and so on are the other nodes.  The leader
+is only a guess: it is the busiest node, the one that has sent most of the latest messages.
+
+Reads and writes go to objects that accept them at any time, such as registers.  For other workloads, such as a lock,
+`Requests.send_early` sends the next request of the planned load ahead of its time.  It does nothing if there is none.
+Requests go only to `plan.takers`, the nodes that serve clients.
 """
 
 from __future__ import annotations
@@ -36,6 +53,8 @@ STEPS_TIMEOUT_ROUNDS = 0.25
 """If the victims have not taken the awaited steps within this time, the fault starts anyway."""
 STEPS_TIMEOUT_AFTER_RETURN_ROUNDS = 1.0
 """The same timeout, if the event is the return of a node."""
+ELECTIONS_TIMEOUT_ROUNDS = ELECTIONS
+"""The longest wait for something that needs a new leader.  It is enough for several elections."""
 WRITE_LEAD_ROUNDS = 0.2
 """How long before the end of a fault the nodes other than the victims get a write."""
 REQUEST_LEAD_ROUNDS = 0.005
@@ -79,7 +98,7 @@ class ScenePlayer:
         )
         step = await self._delay(victims)
         fault_groups = await self._start_fault(victims, step)
-        self._requests.switch_object()
+        self._requests.switch_object()  # a write during the fault must not overwrite an earlier one, and hide its loss
         await self._wait_out_fault(victims)
         peer_isolation = await self._isolate_busiest_peer(victims) if scene.helper_goes else []
         await self._end_faults(fault_groups, victims)
@@ -101,7 +120,7 @@ class ScenePlayer:
             elif draw < LOAD_READ_SHARE + LOAD_DELETE_SHARE and self._scene.deletes:
                 spawn(requests.delete(node, random))
             else:
-                spawn(requests.write(node, unconditional=False))
+                spawn(requests.write(node, unconditional=False))  # it may be a compare-and-set
 
     # 1. The state
 
@@ -110,7 +129,7 @@ class ScenePlayer:
         scene, requests = self._scene, self._requests
         leader = self._targets.leader()
         returning_node = None
-        if scene.event in RETURNS:
+        if scene.event in RETURNS:  # the event is that a node comes back, so that node must first go away
             fault_name = "kill" if scene.event == "restart" else "partition"
             returning_node = await self._take_away(scene.node, fault_name, leader)
         if scene.absence:
@@ -119,7 +138,9 @@ class ScenePlayer:
         for _ in range(min(scene.writes, EARLY_REQUESTS_MAX)):
             await requests.send_early(leader)
         if (scene.writes or scene.deletes) and await self._wait_until_writable():
-            if scene.helper_goes or scene.restarts_again:  # the burst must not replace the first write that was missed
+            # An absent node has just missed the write of `_wait_until_writable`.  The aftermath may make it lose that
+            # write, so the burst goes to another object, where it cannot overwrite it.
+            if scene.helper_goes or scene.restarts_again:
                 requests.switch_object()
             await self._send_burst()
             if scene.deletes:
@@ -144,11 +165,14 @@ class ScenePlayer:
         return node
 
     async def _wait_until_writable(self) -> bool:
-        """Return whether writes can be sent.  If a node is absent, wait for a write to succeed, as it may have led."""
+        """Return whether writes can be sent.
+
+        An absent node may have been the leader.  So if there is one, first retry a write until another node accepts it.
+        """
         clock, requests = self._clock, self._requests
         if not requests.objects:
             return False
-        deadline = clock.now() + clock.to_ns(ELECTIONS)
+        deadline = clock.now() + clock.to_ns(ELECTIONS_TIMEOUT_ROUNDS)
         while self._absent and not await requests.write_on_any(self._serving_nodes_except([])):
             if clock.now() >= deadline:
                 return False
@@ -172,7 +196,10 @@ class ScenePlayer:
     # 2. The event
 
     async def _cause_event(self, leader: int, returning_node: int | None) -> int:
-        """Cause the scene's event, and return the node at which it happens.  That is the leader if no node can."""
+        """Cause the scene's event, and return the node at which it happens.
+
+        If the event is possible on no node, leave it out and return the leader.
+        """
         scene = self._scene
         if returning_node is not None:
             await self._bring_back(returning_node)
@@ -224,14 +251,18 @@ class ScenePlayer:
     # 3. The delay
 
     async def _delay(self, victims: list[int]) -> Step | None:
-        """Wait until the fault is due.  If the scene waits for steps and they come, return inside the last one."""
+        """Wait until the fault is due: for a time, or until the victims have taken a number of steps.
+
+        Return the last of these steps, or None after a time or a timeout.  If a step is returned, its node is still in
+        the middle of it, and goes on only when this coroutine next waits.
+        """
         scene, clock = self._scene, self._clock
         begun = clock.now()
         step = None
         if scene.steps:
             timeout = STEPS_TIMEOUT_AFTER_RETURN_ROUNDS if scene.event in RETURNS else STEPS_TIMEOUT_ROUNDS
             if scene.leader_goes:
-                timeout += ELECTIONS
+                timeout += ELECTIONS_TIMEOUT_ROUNDS
             step = await clock.wait_for_steps(victims, scene.awaited, scene.steps, timeout_rounds=timeout)
         else:
             await clock.sleep(scene.delay)
@@ -241,6 +272,7 @@ class ScenePlayer:
     # 4. The fault
 
     def _allowed_victims(self) -> list[int]:
+        """Return the running nodes whose role allows the scene's fault.  The fault "thread" pauses a single thread."""
         kind = self._scene.fault
         if kind == "operator":
             return self._operable_nodes()
@@ -254,7 +286,8 @@ class ScenePlayer:
         groups = []
         if victims and not is_partition:
             groups.append(await self._hit_victims(victims, step))
-        # Any other fault also blocks the victims' links if these are to return one by one.  It loses no messages.
+        # If the links are to return one by one, they must first be blocked, even if the fault is a pause or a kill.
+        # Such an extra block only delays the messages.
         if is_partition or scene.end != "at-once":
             links = self._links_of(victims, "partition")
             delays_messages = not is_partition or scene.holds
@@ -274,7 +307,8 @@ class ScenePlayer:
         if scene.fault == "reset":
             return [await clock.start_fault(*scene_faults.reset_fault(self._links_of(victims, "reset"), random))]
         fault, description = scene_faults.node_fault(scene.fault, victims, round_ns=clock.round_ns, random=random)
-        # A nanosecond after a call on a file, the program has made its next calls too.  So crash it inside the call.
+        # Several calls on files can happen in the same simulated nanosecond.  A crash at a later time would miss the
+        # moment between two of them, so it starts inside the awaited call.
         inside = step if scene.awaited in ("file", "sync") and scene.fault in ("kill", "power-loss") else None
         if inside is not None:
             description = f"{description} {moment_of(inside.trigger(), victims)}"
@@ -286,7 +320,7 @@ class ScenePlayer:
         """Complete the line that describes the scene, and add it to the history."""
         scene, parts = self._scene, self._description
         if victims:
-            fault = scene.fault_action or ROW_OF[scene.fault].shown
+            fault = scene.fault_action or ROW_OF[scene.fault].shown  # the fault's name for users
             length = duration(self._clock.to_ns(scene.length) / 1e9)
             parts.append(f"{fault} on {node_words(victims)} for {length}")
         if victims and scene.end != "at-once":
@@ -354,7 +388,10 @@ class ScenePlayer:
     # 6. The aftermath
 
     async def _isolate_busiest_peer(self, victims: list[int]) -> list[ChildFault]:
-        """Partition the busiest other node, which would otherwise fix what the fault has left half done on a victim."""
+        """Partition away the busiest node that is neither a victim nor absent.  Return that partition, if allowed.
+
+        That node is probably the leader.  It would otherwise repair what the fault has left half done on a victim.
+        """
         peer = self._targets.leader(excluding=[*victims, *self._absent])
         links = self._links_of([peer], "partition")
         if not links:
@@ -366,7 +403,7 @@ class ScenePlayer:
         clock = self._clock
         if not peer_isolation and not self._scene.restarts_again:
             return
-        deadline = clock.now() + clock.to_ns(ELECTIONS)
+        deadline = clock.now() + clock.to_ns(ELECTIONS_TIMEOUT_ROUNDS)
         while clock.now() < deadline and not await self._victim_answers_read(victims):
             await clock.sleep(REQUEST_TIMEOUT_ROUNDS)
         await clock.lift(peer_isolation)

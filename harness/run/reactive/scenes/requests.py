@@ -8,6 +8,9 @@ the fault does not replace the last write before it, and hide its loss.
 
 Some workloads, such as a lock, have no object that accepts a request at any time.  `objects` is empty then, and the
 plan keeps its own load.  `send_early` sends a request of that load ahead of its time.
+
+A `Draft` is an operation as a workload generates it: (action, value, seen).  If `seen` is not None, it is a random
+number with which the client chooses the value from what it has read.
 """
 
 from __future__ import annotations
@@ -49,7 +52,7 @@ class Requests:
         self.unread_writes: dict[ObjectEntry, list[tuple[str, Any]]] = {}
         """By object, the (action, value) of each write since the last health check."""
         self.last_writer = clock.plan.takers[0]
-        """The node that last acknowledged a write."""
+        """The node that last acknowledged a write.  At first, it is any node that serves clients."""
         self._clock = clock
         self._object_index = 0
         self._workload = WorkloadRequests(clock.plan, clock.run.clients, first_value=FIRST_VALUE)
@@ -73,7 +76,10 @@ class Requests:
         return self._workload.send_early(node) is not None
 
     async def write(self, node: int, *, unconditional: bool = True) -> bool:
-        """Send a write, and return whether it was acknowledged.  Unless `unconditional`, it may be a `cas`."""
+        """Send a write, and return whether it was acknowledged.
+
+        With `unconditional=False`, it may be a write that depends on the object's state, such as a compare-and-set.
+        """
         entry = self._object_for(node)
         if entry is None:
             return False
@@ -142,7 +148,7 @@ class Requests:
 
     async def _send(self, node: int, entry: ObjectEntry, draft: Draft) -> Complete | None:
         """Send one operation from an idle client, and return its completion.  Return None if nothing was sent."""
-        await self._clock.next_slot()
+        await self._clock.next_slot()  # each request starts at a nanosecond of its own
         clients = self._clock.run.clients
         name = next((name for name in _client_names(node) if not clients.is_busy(name)), None)
         if name is None:
