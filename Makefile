@@ -201,11 +201,14 @@ define install
 @touch $(INSTALLED)-run
 endef
 
+# No node imports these large folders. If other code imports from them, Python compiles those modules then.
+NOT_COMPILED := /(tests|mypyc?|pip|setuptools|dask|distributed|future|lexers|f2py)/
+
 # Images and tests build wheels with pip. A real node that compiles its imports takes more time and memory.
 # Some packages have files that do not compile, and that nothing imports.
 define prepare_real_nodes
 @$(ENSURE_PIP)
-@$(VENV_PYTHON) -m compileall -qq -j 0 -x '/(tests|mypyc?)/' $(VENV)/lib || true
+@$(VENV_PYTHON) -m compileall -qq -j 0 -x '$(NOT_COMPILED)' $(VENV)/lib || true
 @touch $(INSTALLED)-parallel
 endef
 
