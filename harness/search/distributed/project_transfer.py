@@ -4,7 +4,7 @@ The *client*, where the user has typed the command, calls `pack_project` once fo
 then calls `ProjectCopy.enter`.
 
 Files.  The worker unpacks each file into a temporary folder, below its absolute path on the client.  For example,
-/home/ann/shop/main.py becomes /tmp/x/home/ann/shop/main.py.  So all relative paths stay valid, and deleting "/tmp/x"
+/srv/shop/main.py becomes /tmp/x/srv/shop/main.py.  So all relative paths stay valid, and deleting "/tmp/x"
 from a text gives the client's paths again.
 
 Variables.  The worker's process gets the client's variables in place of its own, with three exceptions, for which it
