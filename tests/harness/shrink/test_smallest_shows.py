@@ -167,7 +167,7 @@ def test_a_search_that_breaks_off_leaves_the_earlier_schedule(shrunk, where, mon
 @pytest.mark.parametrize("is_disk_full", [False, True])
 def test_a_schedule_of_the_same_size_replaces_it_only_if_complete(shrunk, where, monkeypatch, is_disk_full):
     if is_disk_full:
-        monkeypatch.setattr(RunDirectory, "write_plan", lambda self, _: self._lacks("plan.json", "no space"))
+        monkeypatch.setattr(RunDirectory, "write_plan", lambda self, _: self._note_unstored("plan.json", "no space"))
     found = find_smallest(shrunk.plan, [REPEATED_ID], where=where, beside=shrunk.path)
     assert (shrunk.path / SMALLEST / "mark").exists() == is_disk_full
     assert found.path == found.outcome.path == (None if is_disk_full else shrunk.path / SMALLEST)
