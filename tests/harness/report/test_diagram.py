@@ -63,9 +63,7 @@ def test_the_schedule_of_the_index_has_the_results(lost_write):
 def test_the_legend_has_the_signs_in_use_and_the_cross_means_only_invalid(lost_write):
     page = run_page(read_run(lost_write))
     legend = page.partition('class="legend"')[2].partition("</ul>")[0]
-    assert (
-        "from invocation to completion" in legend and "a fault is active" in legend and "lost message" not in legend
-    )
+    assert "from invocation to completion" in legend and "a fault is active" in legend and "lost message" not in legend
     assert set(re.findall(r"✗ (\w+)", page)) == {"invalid"}
 
 
