@@ -7,6 +7,7 @@ another cluster's node while that node is down.
 
 from __future__ import annotations
 
+import atexit
 import os
 import secrets
 import socket
@@ -44,6 +45,7 @@ def _claim_share(_pid: int) -> tuple[int, socket.socket]:
     The kernel frees the name of an abstract socket (unix(7)) when its process ends.
     """
     holder = socket.socket(socket.AF_UNIX)
+    atexit.register(holder.close)  # otherwise Python warns of an unclosed socket at its exit
     for share in range(SHARES):
         with suppress(OSError):
             holder.bind(f"\0knhk-ports-{share}")
