@@ -169,6 +169,6 @@ def test_the_sweep_of_real_nodes_does_not_open_with_the_acceptance_test_again():
     real = night._choose_campaigns(night.Project(), None, Coverage(), jobs=1, only="local").real
     campaigns = [CampaignProgress(campaign, where, iter([0])) for campaign, where in real.campaigns]
     ledger = timed_sweep.ledger_before_runs(real)
-    timed_sweep._choose_opening(campaigns, ledger, real)
+    timed_sweep._mark_opening(campaigns, ledger, real)
     opens = {progress.campaign.name: progress.in_opening for progress in campaigns}
     assert opens[acceptance.ACCEPTANCE] is False and acceptance.ACCEPTANCE in ledger.claims["tick budgets"].runs

@@ -100,7 +100,7 @@ def test_a_sweep_is_unknown_if_no_fault_took_effect():
 def test_a_sweep_is_unknown_if_its_swarm_leaves_the_clients_no_time():
     always = dict.fromkeys(("start_s", "gap_s", "calm_s"), 0.01)
     found = totals(with_swarm("register", kinds=["kill"], targets=["all"], **always), example("raft"), range(3))
-    assert (found.idle, found.seeds, found.exit_code) == (3, 0, 2)
+    assert (found.ledger.left_out["too-few-answers"], found.seeds, found.exit_code) == (3, 0, 2)
 
 
 def test_any_node_can_lose_power_if_the_fault_aims_at_the_leader(monkeypatch):
@@ -134,11 +134,11 @@ def test_a_bundled_campaign_is_skipped_if_its_faults_make_an_adapters_clients_wa
     where = example("async-set", tolerates=())  # with "byzantine", a fourth node would go on serving
     written = campaign_from(tables | {"faults": faults, "fit": {"enabled": True}}, source="x")
     found = totals(replace(written, is_bundled=True), where, [0])
-    assert (found.skipped, found.failed["unknown"]) == ((1, 0) if skipped else (0, 1))
+    assert (found.ledger.left_out.total(), found.failed["unknown"]) == ((1, 0) if skipped else (0, 1))
 
 
 def test_a_swarms_run_without_any_acknowledged_write_is_skipped_for_a_set_too():
     tables = {"name": "x", "shows": "-", "load": {"duration_s": 1}, "workloads": [{"type": "gset"}]}
     tables["faults"] = [{"fault": "pause", "nodes": [0, 1, 2, 3], "required": False}]
     found = totals(campaign_from(tables | {"swarm": {}, "fit": {"enabled": True}}, source="x"), ASYNC_SET, [0])
-    assert (found.idle, found.seeds, found.exit_code) == (1, 0, 2)
+    assert (found.ledger.left_out["too-few-answers"], found.seeds, found.exit_code) == (1, 0, 2)
