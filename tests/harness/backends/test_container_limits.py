@@ -41,13 +41,13 @@ print(json.dumps([limit_on_virtual_time(), limit_on_namespaces()]))
 MESSAGES = """
 from harness.backends.namespaces.doctor import namespaces
 from harness.backends.registry import BACKENDS
-from harness.fit.runnable.abilities import probe
+from harness.fit.runnable.abilities import probe_plan
 from harness.subjects.subject import Subject
 
 server = Subject(name="server", adapter="adapter.py", file=Path("subject.toml"))
 findings = [*BACKENDS["sim"].examine(), namespaces()]
 messages = {finding.what: f"{finding.seen} {finding.remedy}" for finding in findings if not finding.ok}
-[messages["sim"]] = BACKENDS["sim"].obstacles(probe("quic"), server)
+[messages["sim"]] = BACKENDS["sim"].obstacles(probe_plan("quic"), server)
 messages["local"] = BACKENDS["local"].setup_obstacle(server)
 print(json.dumps(messages))
 """

@@ -43,7 +43,7 @@ def skew_outlasts_kill(monkeypatch):
 
     async def heal(faults):
         faults.healed_at = faults.backend.now()
-        for injection in reversed(faults._injected):
+        for injection in reversed(faults._injections):
             await injection.end()
 
     monkeypatch.setattr(Faults, "heal", heal)
