@@ -5,6 +5,9 @@ from pathlib import Path
 import pytest
 
 import knhk
+from harness.fit.fit import RunTarget, plan_for
+from harness.run.execution import execute
+from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program
 
 SOURCE = Path(__file__).with_name("careless_set.py").read_text()
@@ -32,7 +35,9 @@ def test_the_bug_loses_a_write_and_the_correct_program_does_not(tmp_path, bug):
     campaign = knhk.campaign("x", workloads=[{"type": "gset", "rate": 15}], **tables)
     found = {}
     for planted in (bug, ""):
-        subject = a_program(tmp_path, SOURCE, toml=f'options = {{ bug = "{planted}", journal = {int(journal)} }}')
-        verdict = knhk.run(campaign, subject=subject, store=tmp_path).verdict
+        options = f'options = {{ bug = "{planted}", journal = {int(journal)} }}'
+        subject = read_subject(a_program(tmp_path, SOURCE, toml=options))
+        plan = plan_for(campaign, 0, RunTarget(subject=subject), source="x")
+        verdict = execute(plan, subject=subject, repeat=False).verdict
         found[planted] = verdict.validity, "lost-write" in {one.name for r in verdict.results for one in r.anomalies}
     assert found == {bug: ("invalid", True), "": ("valid", False)}

@@ -10,6 +10,7 @@ from types import BuiltinFunctionType
 import pytest
 
 import knhk
+from harness.run.extra_runs import failed_start
 from tests.harness.aio.programs_here import a_program, run_alone, starting_with
 
 SCENES = Path(__file__).with_name("scenes.py").read_text()
@@ -75,7 +76,8 @@ def test_time_and_randomness_are_those_of_the_node_and_the_seed(scenes, tmp_path
         ("return", "start returned None"),
     ],
 )
-def test_what_cannot_run_gets_one_line_with_its_place(tmp_path_factory, line, said):
+def test_what_cannot_run_gets_one_line_with_its_place(tmp_path_factory, monkeypatch, line, said):
+    monkeypatch.setattr(failed_start, "SEEDS_IN_PYTHON", 1)  # no other seed would start
     with pytest.raises(knhk.BadInput, match=said):
         run_alone(a_program(tmp_path_factory.getbasetemp(), starting_with(line)))
 

@@ -2,6 +2,7 @@
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from harness.backends.real.power_loss import undone_between
 from harness.backends.undone import LISTED_MAX, UNDONE, LostContent, LostName, Undone, path_text
@@ -14,8 +15,10 @@ from tests.harness.disks.test_stores import POWER_LOSS, plan_of
 RENAME = LostName("rename", "set", "draft", replaced=True)
 
 
-def run_of(directory, kind, store, **options):
-    plan, where = plan_of(directory, kind, store, [POWER_LOSS], **options)
+def run_of(directory, kind, store, *, backend="sim", fault_s=0.5):
+    power_loss = POWER_LOSS | {"start_s": fault_s}
+    plan, where = plan_of(directory, kind, store, [power_loss], load_s=fault_s + 0.2, backend=backend)
+    plan = replace(plan, recovery=None)  # these tests do not look at what happens after the heal
     return execute(plan, backend=where.backend, subject=where.subject, repeat=False)
 
 
@@ -46,7 +49,7 @@ class TestSimulatedDisks:
 
 @needs_images
 def test_a_real_power_loss_names_a_file_whose_size_it_has_changed(tmp_path):
-    (undone,) = undone_in(run_of(tmp_path, "server", "RenamesWithoutASync", backend="local"))
+    (undone,) = undone_in(run_of(tmp_path, "server", "RenamesWithoutASync", backend="local", fault_s=1.3))
     assert [(file.path, file.size_after) for file in undone.files] == [("set", 0)]
 
 

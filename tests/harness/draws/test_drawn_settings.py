@@ -10,6 +10,7 @@ from harness.plan.check import check_plan
 from harness.plan.plan import Plan, encode_plan
 from harness.plan.settings import MESH_CHOICES, Setting, chosen_options
 from harness.run.execution import execute
+from harness.run.extra_runs import failed_start
 from harness.shrink.shrink import Shrinker
 from harness.shrink.simpler import with_usual_setting
 from harness.support.errors import BadInput
@@ -38,7 +39,8 @@ def test_a_failure_keeps_only_the_choice_that_it_needs(tmp_path):
     assert schedule_lines(shrinker.plan)[0].strip() == "with options.limits.writes = 1, in place of 1000000"
 
 
-def test_a_failed_start_names_its_choice(tmp_path):
+def test_a_failed_start_names_its_choice(tmp_path, monkeypatch):
+    monkeypatch.setattr(failed_start, "SEEDS_IN_PYTHON", 1)  # no other seed would start
     where = box(tmp_path, "{ starts = { one_of = [true, false] } }")
     plan = next(plan for plan in plans("pauses", where, 8, outline=False) if not plan.settings[0].is_usual)
     with pytest.raises(BadInput, match=r"with options\.starts = false"):

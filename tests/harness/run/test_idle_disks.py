@@ -8,6 +8,9 @@ import pytest
 import knhk
 from harness.backends.local.disks import disk_images
 from harness.explain.summary import hits_on_subject
+from harness.fit.fit import plan_for
+from harness.run.execution import execute
+from harness.run.target import where_to
 from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program
 from tests.harness.namespaces.servers_here import needs_namespaces
@@ -47,7 +50,13 @@ def run(directory, fault, *, writes=True, nodes=(2,), backend="sim"):
         workloads=[{"type": "register", "rate": 40, "objects": 1}],
         faults=[FAULTS[fault] | {"nodes": list(nodes), "duration_s": 0.3, **start}],
     )
-    return knhk.run(campaign, seed=1, subject=subject, backend=backend, store=directory).verdict
+    return verdict_of(campaign, subject, backend)
+
+
+def verdict_of(campaign, subject_file, backend="sim"):
+    where = where_to(backend, subject_file)
+    plan = plan_for(campaign, 1, where, source="x")
+    return execute(plan, backend=backend, subject=where.subject, repeat=False).verdict
 
 
 def exposure(verdict):
@@ -86,7 +95,7 @@ def test_a_fitted_fault_may_wait_for_more_writes_than_its_node_makes(tmp_path, i
         workloads=[{"type": "register", "rate": 40, "objects": 1}],
         faults=[{"fault": "kill", "nodes": [2], "duration_s": 0.3, "after": trigger} for trigger in triggers],
     )
-    assert exposure(knhk.run(campaign, seed=1, subject=subject, store=tmp_path).verdict) == validity
+    assert exposure(verdict_of(campaign, subject)) == validity
 
 
 @needs_namespaces

@@ -65,18 +65,16 @@ def test_a_node_that_does_not_serve_again_is_invalid(tmp_path, type, condition, 
 
 
 @pytest.mark.parametrize(
-    ("loss", "answer", "validity"),
-    [
-        (0.3, "await asyncio.sleep(100)", "unknown"),
-        (0.05, "await asyncio.sleep(100)", "invalid"),
-        (0.3, "raise Refused('read-only')", "invalid"),
-    ],
+    ("answer", "validity_by_loss"),
+    [("await asyncio.sleep(100)", {0.3: "unknown", 0.05: "invalid"}), ("raise Refused('read-only')", {0.3: "invalid"})],
+    ids=["timeouts", "refusals"],
 )
-def test_time_outs_prove_nothing_while_the_network_loses_much(tmp_path, loss, answer, validity):
+def test_time_outs_prove_nothing_while_the_network_loses_much(tmp_path, answer, validity_by_loss):
     history = run(tmp_path, f"if {STUCK} and action != 'read': {answer}").history
-    history.header = replace(history.header, network=NetworkEntry(loss=loss))
-    (found,) = check(history, names=["recovery"]).results
-    assert found.validity == validity
+    for loss, validity in validity_by_loss.items():
+        history.header = replace(history.header, network=NetworkEntry(loss=loss))
+        (found,) = check(history, names=["recovery"]).results
+        assert found.validity == validity, loss
 
 
 @pytest.mark.parametrize(

@@ -204,7 +204,8 @@ def test_a_users_workload_needs_no_example(tmp_path, monkeypatch, workload, admi
 
 @pytest.mark.parametrize(("seconds", "validity"), [(2, "unknown"), (100, "invalid")])
 def test_a_write_that_is_only_slower_than_our_time_out_is_not_invalid(tmp_path, seconds, validity):
-    outcome = test_recovery.run(tmp_path, f"if self.now > 4 and action == 'cas': await asyncio.sleep({seconds})")
+    admit = f"if self.now > 4 and action == 'cas': await asyncio.sleep({seconds})"
+    outcome = test_recovery.run(tmp_path, admit, faults=[PAUSE], nodes=1)
     found = result_of(outcome, "recovery")
     assert found.validity == validity
     assert any("timeout_s = 5" in note for note in found.notes) == (validity == "unknown")

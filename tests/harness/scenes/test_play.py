@@ -96,7 +96,7 @@ def test_a_role_gets_only_the_faults_that_it_allows(tmp_path):
         plan = short(drawn_plan(subject, seed))
         others = tuple(range(1, plan.cluster.nodes))
         roles = (Role(name="worker", nodes=(0,), faults=("kill",)), Role(name="store", nodes=others, faults=()))
-        hit |= {entry.what for entry in strikes_of(execute(replace(plan, roles=roles), subject=subject))}
+        hit |= {entry.what for entry in strikes_of(execute(replace(plan, roles=roles), subject=subject, repeat=False))}
     assert {what.partition(" after")[0] for what in hit} == {"kill node 0"}
 
 
@@ -121,7 +121,7 @@ def test_operations_after_an_early_end_were_not_left_waiting():
 
 def test_a_campaign_of_a_user_can_have_scenes(tmp_path):
     campaign = knhk.campaign(
-        "mine", load={"duration_s": 4}, workloads=[{"type": "gset"}], faults=[{"fault": "scenes", "round_s": 0.2}]
+        "mine", load={"duration_s": 3}, workloads=[{"type": "gset"}], faults=[{"fault": "scenes", "round_s": 0.2}]
     )
     run = knhk.run(campaign, store=tmp_path)
     assert run.verdict.validity == "valid"

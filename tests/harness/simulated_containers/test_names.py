@@ -1,6 +1,6 @@
 """The faults of DNS in a compose project."""
 
-from tests.harness.simulated_containers.busybox import STORE, log_of, needs_busybox, script
+from tests.harness.simulated_containers.busybox import CAMPAIGN, STORE, log_of, needs_busybox, script
 
 pytestmark = needs_busybox
 FAIL = '{ fault = "dns", role = "worker", start_s = 0.1, duration_s = 0.3, answer = "no-such-name" }'
@@ -21,7 +21,7 @@ def test_a_lookup_over_tcp_meets_the_fault(project):
     query = r"\0\27\0\1\1\0\0\1\0\0\0\0\0\0\5store\0\0\1\0\1"
     asks = f"while sleep 0.1; do printf '{query}' | nc 127.0.0.11 53 | xxd -p -c 99; done"
     project.write({"worker": script(asks), "store": STORE})
-    log = log_of(project.run(FAIL))
+    log = log_of(project.run(FAIL, campaign=CAMPAIGN.replace("duration_s = 1", "duration_s = 0.5")))
     assert "0001858300010000" in log  # the header for "no such name"
     assert "0001858000010001" in log  # that of an answer with one record
 

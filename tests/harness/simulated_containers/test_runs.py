@@ -12,6 +12,7 @@ from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.commands import DIRECTORY
+from harness.run.extra_runs import failed_start
 from harness.search.seeds.seed import run_seed
 from harness.subjects.subject import read_subject
 from harness.support.errors import NotStarted
@@ -40,7 +41,7 @@ def test_a_project_that_syncs_survives_a_power_loss_and_is_told_of_the_risk_once
     project.write({})
     assert project.run(POWER_LOSS).verdict.validity == "valid"
     assert "the simulator is no sandbox" in capsys.readouterr().err
-    project.run()
+    project.run(campaign=CAMPAIGN.replace("duration_s = 1", "duration_s = 0.1"))
     assert "sandbox" not in capsys.readouterr().err
 
 
@@ -93,7 +94,8 @@ def test_a_service_that_ends_after_a_kill_is_judged_by_its_restart_policy(projec
     assert anomalies_of(project.run(KILL_WORKER)) & {"node-crashed"} == anomalies
 
 
-def test_a_service_that_ends_while_starting_is_told_the_keys_of_its_compose_file(project):
+def test_a_service_that_ends_while_starting_is_told_the_keys_of_its_compose_file(project, monkeypatch):
+    monkeypatch.setattr(failed_start, "SEEDS_OF_PROGRAMS", 1)  # no other seed would start
     project.write({"worker": script("exit 1")})
     with pytest.raises(NotStarted) as failure:
         project.run()

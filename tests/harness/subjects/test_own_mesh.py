@@ -49,7 +49,7 @@ def run(capsys, tmp_path, campaign, subject, *options):
 
 
 @pytest.fixture(autouse=True)
-def unshrunk(monkeypatch):
+def unshrunk(monkeypatch, without_shrinking):
     """No test here is about smallest schedules."""
     monkeypatch.setattr(commands, "AT_ONCE_S", 0.0)
 

@@ -7,6 +7,7 @@ import pytest
 
 import knhk
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
+from harness.run.extra_runs import failed_start
 from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import read_subject
 from harness.support.errors import NotStarted
@@ -71,7 +72,8 @@ def test_nodes_that_must_start_in_turn_and_join_after_a_restart(tmp_path, kind, 
     ],
     ids=["together", "never-joins", "without-join"],
 )
-def test_a_failed_start_names_its_node(tmp_path, toml, code, problem):
+def test_a_failed_start_names_its_node(tmp_path, monkeypatch, toml, code, problem):
+    monkeypatch.setattr(failed_start, "SEEDS_IN_PYTHON", 1)  # no other seed would start
     with pytest.raises(NotStarted, match=problem):
         knhk.run(RESTART, subject=a_subject(tmp_path, "asyncio", toml, code), store=tmp_path / "store")
 
