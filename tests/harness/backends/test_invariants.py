@@ -168,7 +168,7 @@ def test_a_comparison_with_a_class_that_each_node_has_for_itself_is_noted(subjec
     file = subject(
         f"assert not any({condition} for node in nodes)", kind, head="import state\ndef holds(nodes, memory):"
     )
-    found = judged(run(file, nodes=1))
+    found = judged(run(file, nodes=1, seed=1))  # seed 0 would be rerun, to check for determinism
     assert found.validity == "valid"
     assert [remark.topic for remark in found.remarks] == (["not-tested"] if is_noted else [])
 

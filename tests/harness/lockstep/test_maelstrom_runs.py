@@ -76,7 +76,7 @@ def test_a_storm_is_invalid_and_names_its_message(tmp_path):
 def test_a_large_log_is_no_storm(tmp_path):
     small_budget = WorkBudget(reserve=1000, per_second=1000, per_operation=0)
     plan = replace(run_odd(tmp_path, "fine").plan, work=small_budget)
-    run = execute(plan, subject=read_subject(odd_subject(tmp_path, "logs")))
+    run = execute(plan, subject=read_subject(odd_subject(tmp_path, "logs")), repeat=False)
     assert run.verdict.validity == "valid"
     assert any(line.startswith("xxx") for line in log_of(run, 0))
 

@@ -103,7 +103,7 @@ def test_a_role_gets_only_the_faults_that_it_allows(tmp_path):
 def test_a_type_without_reads_keeps_its_planned_load():
     subject = read_subject(ROOT / "docs/examples/queue/subject.toml")
     plan = drawn_plan(subject, 0)
-    run = execute(with_script(plan, [HARMLESS, KILLED_WRITER]), subject=subject)
+    run = execute(with_script(plan, [HARMLESS, KILLED_WRITER]), subject=subject, repeat=False)
     assert run.verdict.validity == "valid"
     assert len(strikes_of(run)) == 2
     assert {op.invoke.op for op in run.evidence.operations if op.invoke.by_client} <= {op.id for op in plan.operations}

@@ -76,9 +76,10 @@ def a_subject(directory, source):
 
 def test_a_run_sends_no_cas_and_says_so_but_a_stored_plan_keeps_its_operations(tmp_path):
     in_doubt = a_subject(tmp_path, STORE + START.replace("Store()", "[Store][0]()"))
-    stored = knhk.run(CALM, subject=in_doubt, store=tmp_path / "store")
+    seed = 1  # seed 0 would be rerun, to check for determinism
+    stored = knhk.run(CALM, seed=seed, subject=in_doubt, store=tmp_path / "store")
     subject = a_subject(tmp_path, STORE + START)
-    new, replayed = knhk.run(CALM, subject=subject, store=tmp_path / "store"), knhk.replay(stored)
+    new, replayed = knhk.run(CALM, seed=seed, subject=subject, store=tmp_path / "store"), knhk.replay(stored)
     assert new.plan.operations == tuple(op for op in stored.plan.operations if op.action != "cas")
     assert not list(new.evidence.ops("cas"))
     assert {op.outcome for op in replayed.evidence.ops("cas")} == {"fail"}
