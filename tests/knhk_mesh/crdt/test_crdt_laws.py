@@ -122,6 +122,7 @@ def operations_of(name: str) -> st.SearchStrategy[list[Operation]]:
 
 OPERATIONS = {name: operations_of(name) for name in TYPES}
 SUBSETS = st.integers(0, 2**15 - 1)  # one bit an operation: one draw is cheaper than a list of them
+SNAPSHOTS = st.lists(SUBSETS, max_size=3)
 
 
 def copy_of(state: CrdtType) -> CrdtType:
@@ -149,11 +150,7 @@ def draw_states(data: st.DataObject, name: str, count: int) -> list[CrdtType]:
     return [state_of(name, part_of(run, data.draw(SUBSETS, label="known"))) for _ in range(count)]
 
 
-@pytest.mark.smoke
-@every_type
-@given(data=st.data())
-def test_operations_give_one_state_in_any_order_also_if_they_are_forged(name, data):
-    run = data.draw(OPERATIONS[name])
+def check_that_any_order_of_operations_gives_one_state(name: str, run: list[Operation], data: st.DataObject) -> None:
     expected, state = state_of(name, run), state_of(name, data.draw(st.permutations(run + run[::2])))
     assert (state.encode(), state.value()) == (expected.encode(), expected.value())
 
@@ -161,12 +158,9 @@ def test_operations_give_one_state_in_any_order_also_if_they_are_forged(name, da
 # Deltas and joins.  Nodes use only `apply`: see test_replicas.py
 
 
-@pytest.mark.smoke
-@every_type
-@given(data=st.data())
-def test_an_operation_only_grows_the_state_by_the_join_with_its_delta(name, data):
+def check_that_an_operation_only_grows_the_state_by_the_join_with_its_delta(name: str, run: list[Operation]) -> None:
     applied = TYPES[name]()
-    for operation in data.draw(OPERATIONS[name]):
+    for operation in run:
         delta = delta_of(name, operation)
         joined = applied.join(delta)
         before, absorbed = copy_of(applied), copy_of(applied)
@@ -177,13 +171,9 @@ def test_an_operation_only_grows_the_state_by_the_join_with_its_delta(name, data
         assert applied.value() == joined.value() == absorbed.value()
 
 
-@pytest.mark.smoke
-@every_type
-@given(data=st.data())
-def test_any_order_duplicates_and_snapshots_give_one_state(name, data):
-    run = data.draw(OPERATIONS[name])
+def check_that_deltas_and_snapshots_give_one_state(name: str, run: list[Operation], data: st.DataObject) -> None:
     expected = reduce(lambda state, operation: state.join(delta_of(name, operation)), run, TYPES[name]())
-    snapshots = data.draw(st.lists(SUBSETS.map(lambda subset: state_of(name, part_of(run, subset))), max_size=3))
+    snapshots = [state_of(name, part_of(run, subset)) for subset in data.draw(SNAPSHOTS)]
     deltas = [delta_of(name, operation) for operation in run + run[::2]]
     state = TYPES[name]()
     for delivery in data.draw(st.permutations(deltas + snapshots)):
@@ -191,6 +181,17 @@ def test_any_order_duplicates_and_snapshots_give_one_state(name, data):
     assert state == expected
     assert state.encode() == expected.encode()
     assert state.value() == expected.value()
+
+
+@pytest.mark.smoke
+@every_type
+@given(data=st.data())
+def test_operations_deltas_and_snapshots_give_one_state_in_any_order_also_if_forged(name, data):
+    """The three laws share each run, because drawing it costs more than checking them."""
+    run = data.draw(OPERATIONS[name])
+    check_that_any_order_of_operations_gives_one_state(name, run, data)
+    check_that_an_operation_only_grows_the_state_by_the_join_with_its_delta(name, run)
+    check_that_deltas_and_snapshots_give_one_state(name, run, data)
 
 
 @pytest.mark.parametrize("name", ["orset", "rwset", "twopset"])
