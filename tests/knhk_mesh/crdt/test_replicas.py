@@ -15,11 +15,12 @@ from hypothesis import strategies as st
 from checkers import types
 from checkers.types.fold import in_order
 from checkers.types.update import Update
+from harness.backends.simulator.reference_mesh import memoised_opener
+from harness.backends.simulator.signatures import Signatures, SimulatedSigner
 from knhk_mesh.config import NodeConfig
 from knhk_mesh.crdt import TYPES
 from knhk_mesh.effects import Instant, Record
 from knhk_mesh.formats.commits import commit_id, decode_wire
-from knhk_mesh.identity import Signer
 from knhk_mesh.ledger.prepare import prepare_operations
 from knhk_mesh.ledger.replica import Replica
 from knhk_mesh.requests import ClientOperation
@@ -34,6 +35,8 @@ YEAR = 365 * 86_400 * SECOND
 START_NS = 60 * YEAR
 CONFIG = NodeConfig(network="laws", peers=(), faulty=0)
 RELAY = bytes(32)
+SIGNATURES = Signatures()
+SIGNERS = [SimulatedSigner(bytes([number + 1]) * 32, SIGNATURES) for number in range(NODES)]
 NEW = "a value that no other write has"
 REGISTER_WRITES = {
     "lwwregister": [("write", NEW)],
@@ -66,13 +69,13 @@ def is_allowed(shown, concurrent):
 class Machine:
     """A replica with its journal.  The model says that it has got the commits `arrived`, and accepted `known`."""
 
-    def __init__(self, number):
-        self.signer, self.random = Signer(bytes([number + 1]) * 32), Random(number)
+    def __init__(self, number, opener):
+        self.signer, self.random, self.opener = SIGNERS[number], Random(number), opener
         self.journal, self.known = [], set()
         self.start()
 
     def start(self):
-        self.replica = Replica(CONFIG, self.signer, random=self.random)
+        self.replica = Replica(CONFIG, self.signer, random=self.random, opener=self.opener)
         self.replica.recover(self.journal)
         self.journal += self.replica.begin()
         self.arrived = set(self.known)  # commits that wait for their past are not in the journal
@@ -81,8 +84,11 @@ class Machine:
 class Cluster:
     def __init__(self, type, *, has_twin):
         self.type, self.has_twin = type, has_twin
-        self.machines = [*map(Machine, range(NODES)), Machine(NODES - 1)]
-        self.correct = self.machines[: NODES - 1] if has_twin else self.machines[:NODES]
+        opener = memoised_opener(SIGNATURES.verify)
+        self.machines = [Machine(number, opener) for number in range(NODES)]
+        self.correct = self.machines[:-1] if has_twin else self.machines
+        if has_twin:
+            self.machines.append(Machine(NODES - 1, opener))
         self.now, self.has_right_clocks = START_NS, True
         self.wires, self.pasts = {}, {}  # by the commit's id, in the order of writing
         self.updates = []  # (the commit's id, the update), in the order of writing
@@ -161,7 +167,8 @@ class Cluster:
         for number, (method, *arguments) in steps:
             method(self, self.machines[number], *arguments)
             self.check(self.machines[number])
-        for machine in self.correct * 3:  # a replica that finds a fork writes a commit, which the others need
+        rounds = 3 if self.has_twin else 1  # a replica that finds a fork writes a commit, which the others need
+        for machine in self.correct * rounds:
             self.catch_up(machine)
             self.check(machine)
         assert len({machine.replica.state.digest() for machine in self.correct}) == 1
