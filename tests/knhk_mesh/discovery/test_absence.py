@@ -68,14 +68,15 @@ def test_a_peer_that_returns_is_taken_back_with_its_writes(away_s):
     assert [world.count(number) for number in range(3)] == [1, 1, 1]
 
 
-@pytest.mark.parametrize(("seed_of_far_side", "within_s"), [(0, 4), (2, FORGET_S)])
-def test_two_sides_that_have_forgotten_each_other_join_again(seed_of_far_side, within_s):
-    world = world_of((), (0,), (), (2, seed_of_far_side))
+@pytest.mark.parametrize(("seed_of_far_side", "forget_s", "within_s"), [(0, FORGET_S, 4), (2, 20, 20)])
+def test_two_sides_that_have_forgotten_each_other_join_again(seed_of_far_side, forget_s, within_s):
+    """A seed on the other side joins them at once.  Otherwise it takes a visit to a forgotten peer."""
+    world = world_of((), (0,), (), (2, seed_of_far_side), forget_after_ns=forget_s * SECOND)
     world.join(4, seeds=(0, 2))
     world.run(3)
     world.hosts.pop(4).kill("wipe")
     world.sides = {2: "far", 3: "far"}
-    world.run(FORGET_S + 10)
+    world.run(forget_s + 10)
     assert world.known_peers(1) == [0] and world.known_peers(2) == [3]
     world.sides.clear()
     world.run(within_s)
