@@ -51,12 +51,21 @@ def contents(node: Node):
     return node.replica.state.digest(), log.root(), [(log.accepted.get(one.id), one.wire) for one in commits]
 
 
-@pytest.fixture
-def whole(tmp_path):
-    """The contents of a journal in `tmp_path`, which has checkpoints."""
-    expected = contents(journalled(tmp_path, Signer(SEED), 60))
-    with loaded(settings_of(tmp_path)) as node:
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    """A folder with a journal and its checkpoints, and the contents of the journal."""
+    folder = tmp_path_factory.mktemp("original")
+    expected = contents(journalled(folder, Signer(SEED), 60))
+    with loaded(settings_of(folder)) as node:
         assert node.checkpoints.count > 10 and contents(node) == expected
+    return folder, expected
+
+
+@pytest.fixture
+def whole(tmp_path, original):
+    """The contents of a journal in `tmp_path`, which has checkpoints."""
+    folder, expected = original
+    shutil.copytree(folder, tmp_path, dirs_exist_ok=True)
     return expected
 
 
