@@ -170,7 +170,6 @@ CALLS = {
 }
 
 
-@pytest.mark.parametrize("call", CALLS)
 @pytest.mark.parametrize(
     ("status", "body", "message"),
     [
@@ -180,22 +179,24 @@ CALLS = {
         (404, b"404 page not found\n", "404 page not found"),
     ],
 )
-def test_every_call_tells_what_the_server_told(call: str, status: int, body: bytes, message: str) -> None:
-    if (call, status) == ("metrics", 404):
-        return
-    with answering(status, body) as server, pytest.raises(ToxiproxyError) as caught:
-        getattr(server, call)(*CALLS[call])
-    assert (caught.value.status, caught.value.message) == (status, message)
+def test_every_call_tells_what_the_server_told(status: int, body: bytes, message: str) -> None:
+    with answering(status, body) as server:
+        for call, arguments in CALLS.items():
+            if (call, status) == ("metrics", 404):  # this means that the server has no metrics
+                continue
+            with pytest.raises(ToxiproxyError) as caught:
+                getattr(server, call)(*arguments)
+            assert (caught.value.status, caught.value.message) == (status, message), call
 
 
-@pytest.mark.parametrize("call", CALLS)
 @pytest.mark.parametrize("body", [b"", b"nonsense", b"[1]", b'{"x": 1}', b'"text"', b"null", b"3"])
-def test_a_reply_that_makes_no_sense_is_an_error_of_ours(call: str, body: bytes) -> None:
+def test_a_reply_that_makes_no_sense_is_an_error_of_ours(body: bytes) -> None:
     with answering(200, body) as server:
-        try:
-            getattr(server, call)(*CALLS[call])
-        except ToxiproxyError as error:
-            assert error.status == 0
+        for call, arguments in CALLS.items():
+            try:
+                getattr(server, call)(*arguments)
+            except ToxiproxyError as error:
+                assert error.status == 0, call
 
 
 def test_a_server_that_says_yes_and_does_nothing_is_found_out() -> None:
