@@ -18,12 +18,24 @@ def rows(page: str) -> list[list[str]]:
 
 
 @cache
-def strings_of_the_code() -> str:
+def sources() -> list[str]:
     files = [*(ROOT / "checkers").rglob("*.py")]
     for folder in ("run", "search", "outcome", "fit", "subjects", "backends/real", "backends/local"):
         files += (ROOT / "harness" / folder).rglob("*.py")
-    nodes = (node for file in files for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))))
+    return [file.read_text(encoding="utf-8") for file in files]
+
+
+@cache
+def strings_in(source: str) -> str:
+    nodes = ast.walk(ast.parse(source))
     return "\n".join(node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str))
+
+
+def is_in_a_string_of_the_code(text: str) -> bool:
+    """Parsing is slow, so this parses only the files that have each word of `text`."""
+    words = re.findall(r"\w+", text)
+    candidates = (source for source in sources() if all(word in source for word in words))
+    return any(text in strings_in(source) for source in candidates)
 
 
 def quoted_reasons(page: str) -> list[str]:
@@ -34,7 +46,7 @@ def quoted_reasons(page: str) -> list[str]:
 def reasons_missing_from_the_code(page: str) -> list[str]:
     pieces = [piece.strip() for reason in quoted_reasons(page) for piece in reason.split("...")]
     assert pieces
-    return [piece for piece in pieces if piece not in strings_of_the_code()]
+    return [piece for piece in pieces if not is_in_a_string_of_the_code(piece)]
 
 
 def test_each_checker_has_a_row() -> None:
