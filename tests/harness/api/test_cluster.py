@@ -37,6 +37,8 @@ def test_the_first_test_passes_on_real_nodes(backend, capsys):
     if problem := BACKENDS[backend].setup_obstacle(REFERENCE):
         pytest.skip(problem)
     patient = MANUAL[0].replace("nodes=4", "nodes=4, deadline_s=60, operation_timeout_ms=30_000")  # for a busy machine
+    if backend == "local":  # each node costs the start of a Python, and one on each side shows the same
+        patient = patient.replace("nodes=4", "nodes=2").replace("[0, 1], [2, 3]", "[0], [1]").replace("[3]", "[1]")
     assert run_pytest(patient, "--knhk-backend", backend) == 0
     assert f"1 run on {backend}" in capsys.readouterr().out
 
