@@ -132,8 +132,11 @@ def test_the_reference_mesh_takes_a_users_checker_along(project):
     )
     campaign = POWER_LOSS.partition("faults")[0].replace("400", "20")
     project.write("test/restart.toml", campaign + 'checks = [{ name = "never_content:check" }]')
-    project.fail()
-    files = assert_reproduces_elsewhere(project)
+    run = project.fail()
+    assert main(["pack", "store", "bug"]) == 0  # `pack` replays the folder in a new process
+    files = files_in(BUG)
+    assert json.loads(files["pack.json"])["trace_hash"] == (run / "trace-hash.txt").read_text().strip()
+    assert [name for name, content in files.items() if bytes(project.root) in content] == []
     assert subject_files(files) == {"test/never_content.py"}
     assert b"**The violated rule:** All is well (" in files["README.md"]
 

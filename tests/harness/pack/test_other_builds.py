@@ -14,11 +14,13 @@ from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR, plan_for
 from harness.pack import asked_version
 from harness.pack.other_builds import other_builds
+from harness.pack.trial import Trial
 from harness.pack.tries import Tries, conclusion, tries_needed
 from harness.plan.campaign import campaign_from
 from harness.run.programs.builds import sha256_of, version_of
 from harness.run.programs.record import programs_on
 from harness.run.records.versions import changes_since, versions
+from harness.search.known_bugs import nearby
 from harness.search.known_bugs.nearby import seed_variants
 from harness.subjects.subject import read_subject
 
@@ -34,6 +36,14 @@ ONE_CUT = {
 @pytest.fixture(scope="module")
 def plan():
     return plan_for(campaign_from(ONE_CUT, source="cut"), 5, SIMULATOR, source="cut")
+
+
+@pytest.fixture
+def few_nearby_schedules(monkeypatch):
+    """After its tries, a replay that passes runs nearby schedules.  These tests count only the tries."""
+    monkeypatch.setattr(nearby, "OTHER_SEEDS", 1)
+    monkeypatch.setattr(nearby, "SHIFTS_NS", ())
+    monkeypatch.setattr(nearby, "STRETCHES", ())
 
 
 def replayed(run, capsys):
@@ -70,6 +80,7 @@ def test_the_kernel_of_an_older_run_is_read_from_its_machine():
     assert change == f"kernel is {versions()['kernel']} here and was Linux 2.6.32"
 
 
+@pytest.mark.usefixtures("few_nearby_schedules")
 def test_a_repaired_build_passes_all_tries(project, capsys):
     run = project.fail()
     project.edit("ids/counting.py", "next(self.ids)", "__import__('uuid').uuid4().hex")
@@ -130,10 +141,10 @@ def test_a_rare_failure_needs_more_tries(failed, needed):
     assert tries_needed(Tries(12, failed)) == needed
 
 
-def test_a_repair_gets_the_tries_that_its_packed_failure_needs(project, capsys):
+@pytest.mark.usefixtures("few_nearby_schedules")
+def test_a_repair_gets_the_tries_that_its_packed_failure_needs(project, capsys, monkeypatch):
+    monkeypatch.setattr("harness.pack.folder.run_trial", lambda *_: Trial(tries=12, failed_tries=6))
     assert main(["pack", str(project.fail()), "bug"]) == 0
-    pack = Path("bug/pack.json")
-    pack.write_text(json.dumps(json.loads(pack.read_text()) | {"tries": 12, "failed_tries": 6}))
     project.edit("bug/subject/ids/counting.py", "next(self.ids)", "__import__('uuid').uuid4().hex")
     code, record, output = replayed(Path("bug"), capsys)
     assert (code, record["tries"]["made"]) == (0, 5) and "probably fixed" in output

@@ -12,6 +12,7 @@ from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.run.records.store import RunDirectory, read_verdict
+from harness.search.known_bugs import nearby
 from harness.shrink import smallest
 from harness.shrink.budget import Budget
 from harness.shrink.real_shrink import RealShrinker
@@ -130,6 +131,8 @@ def test_after_a_repair_the_smallest_schedule_stays(shrunk, tmp_path, capsys):
 def test_a_replay_says_whether_it_reproduced_the_failure(shrunk, tmp_path, monkeypatch, capsys, repaired, real):
     if repaired:
         (tmp_path / "adapter.py").write_text(ADAPTER.replace("next(self.ids)", "__import__('uuid').uuid4().hex"))
+    for name, value in {"OTHER_SEEDS": 1, "WHOLE_RUNS": 1, "SHIFTS_NS": (), "STRETCHES": ()}.items():
+        monkeypatch.setattr(nearby, name, value)  # a replay that passes goes on with nearby schedules
     monkeypatch.setattr("harness.cli.replay_command.has_virtual_time", lambda backend: not real)
     main(["replay", str(shrunk.path / "smallest"), "--store", str(tmp_path / "again")])
     output = capsys.readouterr().out
