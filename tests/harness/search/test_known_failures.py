@@ -81,6 +81,19 @@ faults = [{{ nodes = [0], start_s = 0.3, duration_s = 0.1, {fault} }}]
 FAULTS = {"pause": 'fault = "pause"', "kill": 'fault = "kill"', "power": 'fault = "kill", disk = "lose-unsynced"'}
 
 
+class UndoAtStart:
+    """A pytest plugin that restores the environment before the tests run.
+
+    For a changed environment, the simulator would start a new Python.
+    """
+
+    def __init__(self, patch):
+        self.patch = patch
+
+    def pytest_sessionstart(self):
+        self.patch.undo()
+
+
 class Project:
     def __init__(self, capsys):
         self.capsys, self.output = capsys, ""
@@ -112,7 +125,10 @@ class Project:
 
     def pytest(self, *paths):
         self.capsys.readouterr()
-        code = pytest.main(["-p", "knhk_pytest", "-p", "no:cacheprovider", "--knhk-seeds", "1", *map(str, paths)])
+        arguments = ["-p", "knhk_pytest", "-p", "no:cacheprovider", "--knhk-seeds", "1", *map(str, paths)]
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+            code = pytest.main(arguments, plugins=[UndoAtStart(patch)])
         self.output = self.capsys.readouterr().out
         return code
 
@@ -120,7 +136,6 @@ class Project:
 @pytest.fixture
 def project(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
     Path("pyproject.toml").write_text('[tool.knhk]\nsubject = "subject.toml"\n')
     Path("subject.toml").write_text('name = "sets"\nadapter = "adapter.py"\ntypes = ["gset"]\nnodes = 1\n')
@@ -385,6 +400,7 @@ def test_many_fixed_bugs_share_their_nearby_schedules(project, monkeypatch):
 
 
 def test_a_bug_that_needs_no_write_can_be_accepted(project):
+    Path("kill.toml").write_text(Path("kill.toml").read_text().replace("rate = 80", "rate = 10"))
     file = project.keep("kill", "always invents", options=["--accept", "Later."])
     assert not read_entry(file).plan.operations
     assert project.pytest(file) == pytest.ExitCode.OK
