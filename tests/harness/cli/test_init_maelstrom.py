@@ -2,11 +2,13 @@
 
 import shlex
 import tomllib
+from functools import cache
 from itertools import pairwise
 from pathlib import Path
 
 import pytest
 
+from harness.cli.ci import packages
 from harness.cli.parser import main
 from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import read_campaign
@@ -19,11 +21,14 @@ from tests.docs.test_examples import blocks
 
 CAMPAIGN = Path("campaigns/maelstrom-test.toml")
 START = "maelstrom test -w broadcast --bin ./node"
+installed_packages = cache(packages._installed)
+"""Each `init` would read the metadata of all installed packages again, which is most of its time."""
 
 
 @pytest.fixture(autouse=True)
 def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(packages, "_installed", installed_packages)
     (tmp_path / "node").touch(0o755)
     return tmp_path
 

@@ -24,13 +24,13 @@ PROMISE = (
 CAMPAIGN = """
 name = "small"
 shows = "x"
-load = { duration_s = 0.5 }
-workloads = [{ type = "gset", rate = 400 }]
+load = { duration_s = 0.2 }
+workloads = [{ type = "gset", rate = 200 }]
 cluster = { nodes = 3, disk_sync_ms_max = 20 }
 """
 FAULTS = {
     "valid": "[]",
-    "invalid": '[{ fault = "kill", disk = "lose-unsynced", nodes = [0, 1, 2], start_s = 0.2, duration_s = 0.1 }]',
+    "invalid": '[{ fault = "kill", disk = "lose-unsynced", nodes = [0, 1, 2], start_s = 0.1, duration_s = 0.05 }]',
     "unknown": '[{ fault = "kill", nodes = [0, 1, 2], start_s = 0 }]',
 }
 EXIT_CODES = {"valid": 0, "invalid": 1, "unknown": 2}

@@ -50,8 +50,10 @@ def test_a_lost_write_is_explained_before_the_cycle_that_follows_from_it(failed)
 
 
 def test_one_event_is_shown_in_full_between_its_neighbours(tmp_path, capsys):
-    assert main(["run", "baseline", "--store", str(tmp_path)]) == 0
-    run = tmp_path / "baseline" / "latest"
+    campaign = tmp_path / "short.toml"
+    campaign.write_text('name = "short"\nshows = "x"\nload.duration_s = 0.5\nworkloads = [{ type = "gset" }]\n')
+    assert main(["run", str(campaign), "--store", str(tmp_path)]) == 0
+    run = tmp_path / "short" / "latest"
     capsys.readouterr()
     assert main(["show", str(run), "--event", "3"]) == 0
     said = capsys.readouterr().out
