@@ -9,7 +9,7 @@ are, and not whether they are right.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from hashlib import blake2b
 from typing import Any
 
@@ -69,6 +69,15 @@ class _Node:
         self.known[author] += 1
         self.clock = max(self.clock, commit["clock"])
         for number, operation in enumerate(commit["operations"]):
+            self._carry_out(operation, number, commit)
+
+    def write(self, author: int, commit: Commit, asks: Sequence[Op]) -> None:
+        """Fill the node's own new commit with a request, and accept it.  Each operation sees those before it."""
+        self.known[author] += 1
+        self.clock = commit["clock"]
+        for number, ask in enumerate(asks):
+            operation = self.prepare(ask)
+            commit["operations"].append(operation)
             self._carry_out(operation, number, commit)
 
     def _carry_out(self, operation: dict[str, Any], number: int, commit: Commit) -> None:
@@ -153,7 +162,7 @@ class InstantMesh:
     def _commit(self, number: int, ask: Op) -> Commit:
         node, chain = self._nodes[number], self._chains[number]
         fresh = [author for author, count in enumerate(node.known) if author != number and count > node.named[author]]
-        commit = {
+        commit: Commit = {
             "id": _hash(number, len(chain)),
             "author": node.agent,
             "incarnation": node.agent[:32],
@@ -161,11 +170,11 @@ class InstantMesh:
             "prev": chain[-1]["id"] if chain else None,
             "deps": sorted(self._chains[author][node.known[author] - 1]["id"] for author in fresh),
             "clock": max(node.clock + 1, self._loop.now),
-            "operations": [node.prepare(one) for one in (ask, *ask.also)],
+            "operations": [],
             "accuses": None,
         }
         chain.append(commit)
-        node.take(number, commit)
+        node.write(number, commit, (ask, *ask.also))
         node.named = [*node.known]
         self._tell(number, "committed", commit)
         return commit

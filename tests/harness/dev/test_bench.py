@@ -1,9 +1,15 @@
 """The bench for checkers measures what it says: its histories are valid, and a wrong value in them is found."""
 
 import re
+from collections import Counter
 
+from msgspec.structs import replace
+
+from checkers.compose import check
+from checkers.history import Invoke, read_history
 from harness.backends.simulator.forked import proxy
 from harness.dev.bench import checking, discovery, growth, large, runs, server_costs
+from harness.plan.campaign import WorkloadSpec
 
 
 def test_a_history_of_the_bench_is_valid_until_one_value_is_wrong(tmp_path, monkeypatch):
@@ -13,6 +19,19 @@ def test_a_history_of_the_bench_is_valid_until_one_value_is_wrong(tmp_path, monk
     found = checking.measure(path, 1)
     assert found["validity"] == "valid"
     assert found["planted"].startswith("invalid, pncounter")
+
+
+def test_the_imitated_mesh_applies_a_batch_on_one_object_in_order(tmp_path, monkeypatch):
+    workloads = tuple(WorkloadSpec(type=kind, objects=1, rate=100) for kind in ("mvregister", "ewflag"))
+    campaign = replace(checking._campaign(2000), workloads=workloads, faults=())
+    monkeypatch.setattr(checking, "_campaign", lambda operations: campaign)
+    path = tmp_path / "history.jsonl"
+    checking.build(str(path), 0)
+
+    history = read_history(path)
+    batched = Counter((e.request, e.object) for e in history.events if type(e) is Invoke and e.request is not None)
+    assert max(batched.values()) > 1
+    assert check(history, names=["visibility"]).validity == "valid"
 
 
 def test_forming_a_mesh_costs_each_node_at_least_one_record_per_peer():
