@@ -19,6 +19,7 @@ from checkers.service.waits import all_waits
 from faults.kinds.pause import PauseSpec
 from harness.dev.bench import etcd_beside_vegeta
 from harness.fit.fit import RunTarget, plan_for
+from harness.fit.load.absent_actions import with_rate_kept
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, CheckSpec, Cluster, Load, WorkloadSpec
 from harness.plan.limits import SECOND
@@ -37,12 +38,13 @@ def compare(faults: tuple[PauseSpec, ...], results: Path) -> Iterator[str]:
     options = {"vegeta": attack}
     subject = Subject(name="etcd", adapter=etcd_beside_vegeta.__file__, types=("register",), takes=("objects",))
     subject = replace(subject, options=options)
+    writes = WorkloadSpec(type="register", rate=RATE, reads=0.0)
     campaign = Campaign(
         name="bench",
         shows="-",
         cluster=Cluster(nodes=1),
         load=Load(duration_s=LOAD_S + 1, operation_timeout_ms=5000),  # a second more, in which Vegeta ends
-        workloads=(WorkloadSpec(type="register", rate=RATE, reads=0.0),),
+        workloads=(with_rate_kept(writes, subject.workloads["register"], subject),),
         faults=faults,
         checks=(CheckSpec(name=latency.NAME),),
     )

@@ -26,6 +26,7 @@ from checkers.service import latency
 from checkers.service.latency_budget import LatencyBudget
 from faults.kinds.burst import BurstSpec
 from harness.fit.fitting import ROUNDS_TO_RECOVER
+from harness.fit.load.absent_actions import with_rate_kept
 from harness.fit.load.types import as_type
 from harness.plan.burst_load import NO_BURST, can_burst
 from harness.plan.campaign import Campaign, CheckSpec, WorkloadSpec
@@ -180,5 +181,5 @@ def _claimed_workloads(campaign: Campaign, subject: Subject, claim: LatencyClaim
         if not can_have_spare_clients(stand_in) and workload.turn is None:
             clients = max(ceil(busy_clients / CLIENT_BUSY_SHARE), campaign.cluster.nodes)
             spec = replace(spec, clients=min(clients, CLIENTS_MAX))
-        specs.append(spec)
+        specs.append(with_rate_kept(spec, workload, subject))
     return tuple(specs)

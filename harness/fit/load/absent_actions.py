@@ -6,13 +6,21 @@ applies this step to every plan.
 
 from __future__ import annotations
 
+from itertools import count, islice
+from random import Random
+
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from harness.plan.campaign import WorkloadSpec
 from harness.plan.plan import Plan
+from harness.plan.workloads.workload import Workload
 from harness.subjects.adapter.absent_actions import absent_actions
 from harness.subjects.adapter.adapter import OPTIONAL_ACTIONS
 from harness.subjects.subject import Subject, not_claimed
+
+SAMPLE_SIZE = 5000
+"""The operations that are drawn to learn the share of an action in a workload, to about one percent."""
 
 
 def without_absent_actions(plan: Plan, subject: Subject) -> Plan:
@@ -32,6 +40,21 @@ def without_absent_actions(plan: Plan, subject: Subject) -> Plan:
     kept = tuple(operation for operation in operations if operation.action not in dropped)
     notes = [f"no {action}: {absent[action]}" for action in dropped]
     return replace(plan, operations=kept, absent_actions=dropped, fitted=(*plan.fitted, *notes))
+
+
+def with_rate_kept(spec: WorkloadSpec, workload: Workload, subject: Subject) -> WorkloadSpec:
+    """Return `spec` with a higher rate, so that its own rate remains after the absent actions are removed.
+
+    A latency budget is claimed for a rate, so a thinner load would not test that claim.
+    """
+    absent = _reasons_by_absent_action(subject).keys() & workload.refusable
+    if not absent:
+        return spec
+    sample = list(islice(workload.operations(spec, Random(0), count(1)), SAMPLE_SIZE))
+    kept = sum(action not in absent for action, *_ in sample)
+    if not kept:
+        return spec
+    return replace(spec, rate=spec.rate * len(sample) / kept)
 
 
 def _reasons_by_absent_action(subject: Subject) -> dict[str, str]:

@@ -57,6 +57,20 @@ def test_the_load_has_the_rate_of_the_file_and_outlasts_the_recovery(tmp_path, n
     assert sum(calm_from_ns < op.at_ns < plan.enough_ns for op in plan.operations) >= 180
 
 
+@pytest.mark.parametrize("has_cas", [True, False])
+def test_a_register_gets_the_whole_rate_with_or_without_cas(tmp_path, has_cas):
+    actions = ["read", "write", "cas"] if has_cas else ["read", "write"]
+    methods = "".join(f"    async def {action}(self, *arguments): ...\n" for action in actions)
+    (tmp_path / "adapter.py").write_text(f"class Node:\n{methods}\nasync def start(node):\n    return Node()\n")
+    head = 'name = "store"\nadapter = "adapter.py"\ntypes = ["register"]'
+    (tmp_path / "subject.toml").write_text(f"{head}\n{BUDGET}\nrate = 500\n")
+
+    plan = bundled_plan("opening-budget", read_subject(tmp_path / "subject.toml"))
+
+    assert any(op.action == "cas" for op in plan.operations) is has_cas
+    assert sum(op.at_ns < 4e9 for op in plan.operations) == pytest.approx(2000, rel=0.05)
+
+
 @pytest.mark.parametrize("type", [name for name in BUNDLED if name != "drivers"])
 def test_each_type_can_have_a_budget(tmp_path, type):
     subject = service(tmp_path, more=BUDGET.replace("]\n", "]\nrate = 20\n"), types=json.dumps([type]))
