@@ -7,9 +7,8 @@ import compileall
 import json
 import os
 from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, as_completed
 from fnmatch import fnmatchcase
-from functools import partial
 from multiprocessing import get_context
 from pathlib import Path
 from unittest.mock import patch
@@ -20,7 +19,7 @@ from verdicts.commits.command import play_sequences
 from verdicts.expectations import expectation_of
 from verdicts.matrix import CELLS, all_cells, chosen_cells, usual_cells
 from verdicts.project import PROGRAM, write_project
-from verdicts.scores import Score, known_reason, score
+from verdicts.scores import Score, known_reason, runs_for, score
 
 
 def build_parser() -> argparse.ArgumentParser:
@@ -53,10 +52,18 @@ def cells_named(names: list[str], chosen: list[Cell]) -> list[Cell]:
 
 
 def scores_of(cells: list[Cell], jobs: int, patience: int) -> Iterator[Score]:
+    """Yield the score of each cell as soon as its sweep ends.
+
+    The cells with the most runs begin first.  Such a cell can take ten minutes, and if it began last,
+    the other workers would be idle for that time.
+    """
+    longest_first = sorted(cells, key=lambda cell: runs_for(cell, expectation_of(cell).subject), reverse=True)
     compileall.compile_dir(PROGRAM, quiet=1)  # otherwise each start of each node would compile its copy
     pool = ProcessPoolExecutor(jobs, get_context("fork"))
     try:
-        yield from pool.map(partial(score, patience=patience), cells)
+        sweeps = [pool.submit(score, cell, patience) for cell in longest_first]
+        for finished in as_completed(sweeps):
+            yield finished.result()
     finally:
         pool.shutdown(cancel_futures=True)
 
