@@ -99,6 +99,12 @@ def test_a_named_stage_runs_with_only_what_it_needs(ci, named, needed):
     assert results(done).keys() == {"setup", "packages", *needed.split(), *named.split()}
 
 
+def test_a_wrong_cell_fails_all_verdicts_but_does_not_stop_its_other_parts(ci):
+    done, calls = ci("all-verdicts", fails="make verdicts")
+    assert done.returncode == 1
+    assert "--cells 300" in calls and "--sequences 100" in calls
+
+
 def test_an_unknown_stage_gets_one_line_before_anything_runs(ci):
     done, calls = ci("check", "tests")
     assert (done.returncode, done.stdout, calls) == (64, "", "")

@@ -11,7 +11,7 @@ jobs:
   # The stages that `.ci/run all` adds to those of each change. One example needs Python 3.13.
   stages:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240 # all-verdicts takes more than two hours on two cores
     strategy:
       fail-fast: false
       matrix: { stages: [nightly-tests, all-mutants, containers, docker, examples, nightly, seeds, local, suites, all-verdicts] }
