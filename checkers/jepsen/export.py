@@ -11,6 +11,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import ObjectEntry
 from checkers.jepsen.edn import Keyword, dumps
+from checkers.linear import leases
 from checkers.linear.runs import MODEL_OF
 from checkers.queue import runs as queues
 from checkers.transactions.models import WORKLOADS
@@ -92,7 +93,9 @@ def _call_of(op: Operation, entry: ObjectEntry | None, *, reads: bool) -> tuple[
     action, value = op.action, op.value
     if is_crdt and action in _SIGNS:
         action, value = "add", _SIGNS[action] * value
-    if reads:
+    # Without a token, the completion is nil.  If it repeated the owner, a reader would take that for the token.
+    returns_token = entry is not None and entry.type == leases.TYPE and action == leases.ACQUIRE
+    if reads or returns_token:
         shows_result = True
     elif is_crdt or op.result is None:
         shows_result = False

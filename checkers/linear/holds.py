@@ -125,16 +125,34 @@ def _stale_holders(holds: list[_Hold]) -> Iterator[Anomaly]:
 
 
 def _stale_tokens(holds: list[_Hold]) -> Iterator[Anomaly]:
-    """An owner that acquires its own lock again may get the same token."""
+    """Compare each hold with the greatest integer token that was handed out before its acquire began."""
     numbered = [hold for hold in holds if hold.token is not None]
     times = [hold.acquire.end for hold in numbered]
     greatest = _running_max(numbered, attrgetter("token"))
-    for hold in numbered:
-        if before := bisect_left(times, hold.acquire.start):
-            old, new = greatest[before - 1].acquire, hold.acquire
-            if new.result < old.result or (new.result == old.result and new.value != old.value):
-                message = f"{hold} acquired after {greatest[before - 1]}, and its token is not greater"
-                yield Anomaly(STALE_TOKEN, message, [old.line, new.line])
+    for hold in holds:
+        before = bisect_left(times, hold.acquire.start)
+        if not before:
+            continue
+        earlier = greatest[before - 1]
+        if problem := _token_problem(hold, earlier):
+            message = f"{hold} acquired after {earlier}, and {problem}"
+            yield Anomaly(STALE_TOKEN, message, [earlier.acquire.line, hold.acquire.line])
+
+
+def _token_problem(hold: _Hold, earlier: _Hold) -> str:
+    """Return what is wrong with the token of `hold`, or "".  The earlier hold has an integer token.
+
+    An owner that acquires its own lock again needs no new token.
+    """
+    old, new = earlier.acquire, hold.acquire
+    is_new_owner = new.value != old.value
+    if new.result is None and is_new_owner:
+        return "it got no token; an acquire that does not get the lock must be refused"
+    if hold.token is None:
+        return ""
+    if new.result < old.result or (new.result == old.result and is_new_owner):
+        return "its token is not greater"
+    return ""
 
 
 def _running_max(holds: list[_Hold], key: _Bound) -> list[_Hold]:

@@ -1,7 +1,7 @@
 """Leases: the writes of two holders of a lock do not mix, although a holder may lose its lock at any time.
 
     `stale-holder`  a holder's write was accepted after that of a later holder
-    `stale-token`   an integer token is not greater than that of an earlier holder
+    `stale-token`   an earlier holder had an integer token, and a later holder got no greater token, or none
 
 A client holds the lock from its acquire until it tries to release.  Holder B is later than holder A if B's acquire
 began after A's had ended, if B's first write began after A's first write had ended, or if B's integer token is greater.

@@ -46,6 +46,10 @@ def judged(steps):
         ("0a 1a 1w 0w", ["stale-holder"]),
         ("0a2 0w 0r 1a1 1w", ["stale-holder", "stale-token"]),
         ("0a1 0w 0r 1a1 1w", ["stale-token"]),
+        ("0a1 0w 1a 1f 0r 1a2 1w", ["stale-token"]),  # a second holder without a token, whose write is refused
+        ("0a1 0w 0a 0r 1a2 1w", "valid"),  # the holder acquires again
+        ("0a 0w 0r 1a1 1w", "valid"),  # the lock had no tokens yet
+        ("0a 0w 0r 1a 1w", "valid"),
     ],
 )
 def test_only_mixed_writes_and_old_tokens_are_anomalies(steps, expected):
