@@ -27,8 +27,20 @@ def test_slow_motion_keeps_the_rounds_the_faults_and_the_checks(plan_on):
     assert slow.checks == usual.checks
 
 
+def test_a_high_rate_leaves_a_reserve_of_cpu_time(plan_on):
+    """At 208 operations a second, this campaign takes 1.7 cores.  Two thirds of two cores allow 165."""
+    plan = plan_on("healthy-again", "docker", "tcp", cores=2)
+    assert 130 < len(plan.operations) / (plan.load_ns / 1e9) < 165
+
+
 @pytest.mark.parametrize(
-    "run", [("liars-mixed", "sim", None), ("acceptance", "local", "quic"), ("forgers", "local", "tcp")]
+    "run",
+    [
+        ("liars-mixed", "sim", None),
+        ("acceptance", "local", "quic"),
+        ("forgers", "local", "tcp"),
+        ("opening-race", "local", "quic"),  # a high rate, but its clients wait for their answers
+    ],
 )
 def test_the_simulator_and_campaigns_that_fit_keep_their_times(plan_on, run):
     assert plan_on(*run, cores=2) == plan_on(*run, cores=64)
