@@ -23,12 +23,13 @@ class Place(NamedTuple):
     number: int
 
 
-def place_in_time(commit: dict[str, Any], number: int) -> Place:
-    """The place of operation `number` of a commit, which has the form of the event `committed`.
+def place_in_time(operation: dict[str, Any], number: int, commit: dict[str, Any]) -> Place:
+    """The place of `operation`, which has this `number` in a commit that has the form of the event `committed`.
 
-    A commit without a time has that of its clock, whose upper bits are milliseconds.
+    An operation without a time has that of its commit.  A commit without a time has that of its clock, whose upper bits
+    are milliseconds.
     """
-    time = commit.get("time") or [(commit["clock"] >> 16) * 1000]
+    time = operation.get("time") or commit.get("time") or [(commit["clock"] >> 16) * 1000]
     return Place(tuple(time), commit["clock"], commit["author"], commit["id"], number)
 
 
@@ -74,7 +75,7 @@ class FromMeaning(Fold):
         """Remember an operation, its place in time, and the operations that it names."""
         seen = operation["value"][1] if operation["action"] in self._type.names_seen else ()
         request = (operation["action"], self._type.asked(operation))
-        self._taken.append((place_in_time(commit, number), request, [(id, place) for id, place in seen]))
+        self._taken.append((place_in_time(operation, number, commit), request, [(id, place) for id, place in seen]))
 
     def value(self) -> Any:
         """The value that the object must show after all operations so far."""

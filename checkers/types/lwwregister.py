@@ -28,7 +28,7 @@ class Last(Fold):
 
     def take(self, operation: dict[str, Any], number: int, commit: dict[str, Any]) -> None:
         """Keep the write if it is the greatest so far."""
-        order = place_in_time(commit, number)
+        order = place_in_time(operation, number, commit)
         if self._last is None or order > self._last[0]:
             self._last = (order, operation["value"])
 

@@ -69,7 +69,7 @@ class Updates(Fold):
             return
         _, name, action, argument = value
         inner = {"action": action, "value": [argument, seen] if action in types.TYPES[name].names_seen else argument}
-        taken = _Taken(name, inner, number, commit)
+        taken = _Taken(name, operation | inner, number, commit)
         dot: Dot = (commit["id"], number)
         updates.add(dot, taken)
         if dot in updates.left:

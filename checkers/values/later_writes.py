@@ -112,10 +112,12 @@ class _Times:
         reporting = evidence.nodes_under("byzantine", "twins") - evidence.nodes_under("liar", "lie") - evidence.lossy
         signed = [] if byzantine <= reporting else [(-FOREVER, FOREVER)]
         for commit in evidence.told("committed"):
-            if commit.node in byzantine and any(op["type"] in JUDGED for op in commit.data["operations"]):
-                own_time = self._clocks.latest(commit.t)
-                ahead_ns = place_in_time(commit.data, 0).time[0] * 1000 - commit.event.wall
-                signed.append((commit.t, own_time + ahead_ns))
+            if commit.node not in byzantine:
+                continue
+            for number, operation in enumerate(commit.data["operations"]):
+                if operation["type"] in JUDGED:
+                    ahead_ns = place_in_time(operation, number, commit.data).time[0] * 1000 - commit.event.wall
+                    signed.append((commit.t, self._clocks.latest(commit.t) + ahead_ns))
         self._signed = _Greatest(signed)
 
     def least(self, write: Operation) -> int:

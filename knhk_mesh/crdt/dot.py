@@ -21,7 +21,7 @@ Dot: TypeAlias = tuple[bytes, int]
 
 
 class Stamp(NamedTuple):
-    """When and by whom an operation was made: its commit's clock, author and time, and its dot (commit id, index).
+    """When and by whom an operation was made: its commit's clock and author, its dot (commit id, index), and its time.
 
     A commit's clock is above every clock in its past, so by their clocks an operation comes after all operations that
     its author had seen.  Only a commit that writes a register has a `time`.

@@ -19,6 +19,7 @@ verifier needs only the standard library and PyNaCl (or any Ed25519), and no cod
     deps      = dependency ids, strictly ascending, 32 bytes each, without `prev`
     body      = msgpack [operations, proof | nil], or [[], nil, dots ahead] (`ledger/named_dots.py`),
                 or [operations, nil, b"", time] if it writes a register (`crdt/write_time.py`)
+    operation = [object, type, action, value], followed by a time if its register needs another one than the body's
 
 A *slot* is (author, incarnation, seq).  Two commits for one slot are a *fork*.  Their two signed headers are the
 *proof* of the fork, which every node can verify without other data (docs/specification/byzantine.md).
@@ -62,13 +63,15 @@ Verify = Callable[[AgentId, bytes, bytes], bool]
 class Operation(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
     """One change to one object.
 
-    `type` is a key of `crdt.TYPES`.  Objects of different types may have the same name.
+    `type` is a key of `crdt.TYPES`.  Objects of different types may have the same name.  A write to a register has the
+    time of its commit, unless it has a `time` of its own.
     """
 
     object: str
     type: str
     action: str
     value: Any
+    time: CheckedWriteTime = ()
 
 
 class Proof(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
@@ -86,21 +89,15 @@ class Proof(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=
 
 
 class Body(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """The content of a commit: its operations, and the proof against a Byzantine author if it brings one."""
+    """The content of a commit.
+
+    `proof` is against a Byzantine author, `dots_ahead` are for the operations of a later commit, and `time` is that of
+    the writes to registers.
+    """
 
     operations: tuple[Operation, ...]
     proof: Proof | None = None
-
-
-class _BodyWithDots(Body, frozen=True):
-    """A body with dots for the operations of a later commit.  Other bodies leave this field out."""
-
     dots_ahead: bytes = b""
-
-
-class _BodyWithTime(_BodyWithDots, frozen=True):
-    """A body with the time of its writes to registers.  Other bodies leave this field out."""
-
     time: CheckedWriteTime = ()
 
 
@@ -142,8 +139,8 @@ class Commit(msgspec.Struct, frozen=True, eq=False, gc=False):
         return (self.author, self.incarnation, self.seq)
 
 
-_encode_body = msgspec.msgpack.Encoder().encode
-_decode_body = msgspec.msgpack.Decoder(_BodyWithTime).decode
+_encode = msgspec.msgpack.Encoder().encode
+_decode_body = msgspec.msgpack.Decoder(Body).decode
 encode_wire: Callable[[WireCommit], bytes] = msgspec.msgpack.Encoder().encode
 decode_wire: Callable[[bytes], WireCommit] = msgspec.msgpack.Decoder(WireCommit).decode
 
@@ -183,7 +180,7 @@ def make_commit(
     """Sign a commit.  `deps` may have any order, without `prev`.  The caller must give correct seq, prev and clock."""
     ordered = tuple(sorted(deps))
     packed = b"".join(ordered)
-    body = _encode_body(_shortest_body(tuple(operations), proof, dots_ahead, time))
+    body = _encode_body(operations, proof, dots_ahead, time)
     author = signer.agent_id
     header = _HEADER.pack(DOMAIN, network, author, incarnation, seq, prev, _deps_hash(packed), _body_hash(body), clock)
     return Commit(
@@ -204,12 +201,14 @@ def make_commit(
     )
 
 
-def _shortest_body(operations: tuple[Operation, ...], proof: Proof | None, dots_ahead: bytes, time: WriteTime) -> Body:
+def _encode_body(operations: Sequence[Operation], proof: Proof | None, dots_ahead: bytes, time: WriteTime) -> bytes:
+    """The bytes of a `Body`, without the empty fields at its end and at the end of each operation."""
+    encoded = [one if one.time else (one.object, one.type, one.action, one.value) for one in operations]
     if time:
-        return _BodyWithTime(operations, proof, dots_ahead, time)
+        return _encode((encoded, proof, dots_ahead, time))
     if dots_ahead:
-        return _BodyWithDots(operations, proof, dots_ahead)
-    return Body(operations, proof)
+        return _encode((encoded, proof, dots_ahead))
+    return _encode((encoded, proof))
 
 
 def open_commit(network: bytes, wire: WireCommit, verify: Verify = verify) -> Commit:
@@ -247,7 +246,7 @@ def _dependencies(packed: bytes) -> tuple[bytes, ...]:
     return tuple(packed[i : i + ID_BYTES] for i in range(0, len(packed), ID_BYTES)) if packed else ()
 
 
-def _commit_of(wire: WireCommit, body: _BodyWithTime) -> Commit:
+def _commit_of(wire: WireCommit, body: Body) -> Commit:
     _, _, author, incarnation, seq, prev, _, _, clock = _HEADER.unpack(wire.header)
     deps = _dependencies(wire.deps)
     return Commit(
@@ -268,7 +267,7 @@ def _commit_of(wire: WireCommit, body: _BodyWithTime) -> Commit:
     )
 
 
-def _open_body(data: bytes) -> _BodyWithTime:
+def _open_body(data: bytes) -> Body:
     try:
         body = _decode_body(data)
     # The decoder's greatest depth depends on the stack, but the validity of a commit must not.  So unknown fields are
@@ -302,7 +301,7 @@ def fits_a_commit(operations: Sequence[Operation], time: WriteTime = ()) -> bool
     """Whether these checked operations fit into the body of one commit.  An author must check this before it signs."""
     if len(operations) > OPERATIONS_MAX:
         return False
-    return len(_encode_body(_shortest_body(tuple(operations), None, b"", time))) <= BODY_BYTES_MAX
+    return len(_encode_body(operations, None, b"", time)) <= BODY_BYTES_MAX
 
 
 def _header_author(header: bytes) -> AgentId:

@@ -6,10 +6,15 @@ for example the dots that a remove removes.
 Each operation of a batch has seen those before it, so the batch has the effect of its operations one after the other.
 The node's objects must not change yet, because a later operation may be refused, and a copy of a large object would
 take long.  So the batch is also applied to empty objects.  An operation names what it finds in both.
+
+Each write to a register gets the time that this register needs, so a wrong clock affects only the registers that it has
+written.  The time follows from the state before the batch.  So two writes to one register have the same time, and the
+second one wins by its index.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
@@ -51,7 +56,7 @@ def prepare_operations(state: VersionedState, asked: Sequence[ClientOperation], 
         except InvalidOperation as error:
             raise InvalidOperation(f"operations[{index}]: {error}") from None
     resolved = tuple(type_called(one.type).resolved(one.action, one.value) for one in operations)
-    time = _time_of(state, asked, wall_ns)
+    operations, time = _with_times(operations, [_time_of(state, one, wall_ns) for one in asked])
     if fits_a_commit(operations, time):
         return Prepared(operations, [], resolved, time)
     operations, dots_ahead = send_dots_ahead(operations)
@@ -60,11 +65,18 @@ def prepare_operations(state: VersionedState, asked: Sequence[ClientOperation], 
     return Prepared(operations, dots_ahead, resolved, time)
 
 
-def _time_of(state: VersionedState, asked: Sequence[ClientOperation], wall_ns: int) -> WriteTime:
-    """One time for all registers that the valid request writes.  So of two batches, the same wins in each register."""
-    times = (state.shown(one.type, one.object).time_to_exceed(one.action, one.value) for one in asked)
-    greatest = max((time for time in times if time is not None), default=None)
-    return () if greatest is None else time_after(greatest, wall_ns)
+def _time_of(state: VersionedState, asked: ClientOperation, wall_ns: int) -> WriteTime:
+    """The time of a valid operation.  It is empty unless the operation writes a register."""
+    seen = state.shown(asked.type, asked.object).time_to_exceed(asked.action, asked.value)
+    return () if seen is None else time_after(seen, wall_ns)
+
+
+def _with_times(operations: list[Operation], times: list[WriteTime]) -> tuple[list[Operation], WriteTime]:
+    """The operations, and the most frequent of their `times` for the commit.  Only the other times take more bytes."""
+    counts = Counter(time for time in times if time)
+    usual = max(counts, key=counts.__getitem__, default=())
+    pairs = zip(operations, times, strict=True)
+    return [one if time in ((), usual) else replace(one, time=time) for one, time in pairs], usual
 
 
 def _too_large() -> InvalidOperation:

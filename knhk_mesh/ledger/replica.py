@@ -218,7 +218,7 @@ class Replica:
         """Sign and accept this node's next commit.  Its past is everything that the node has accepted.
 
         Each item of `dots_ahead` becomes a commit right before it (`named_dots`).  `time` is that of its writes to
-        registers.
+        registers that have none of their own.
         """
         commits: list[Commit] = []
         # A proven author's own commits are not accepted, so they cannot join heads.  It names as many as it can.
@@ -408,6 +408,9 @@ def _plain(value: Any) -> Any:
 def _plain_operation(operation: Operation) -> dict[str, Any]:
     plain = msgspec.structs.asdict(operation)
     plain["value"] = _plain(operation.value)
+    del plain["time"]
+    if operation.time:
+        plain["time"] = list(operation.time)
     return plain
 
 

@@ -55,7 +55,7 @@ class VersionedState:
         """Apply the operations of a newly accepted commit.  Its past must have been applied already."""
         for index, operation in enumerate(operations_of(commit, self._log.held)):
             target = self.object(operation.type, operation.object)
-            stamp = Stamp(commit.clock, commit.author, (commit.id, index), commit.time)
+            stamp = Stamp(commit.clock, commit.author, (commit.id, index), operation.time or commit.time)
             target.apply(operation.action, operation.value, stamp)
         self.folded += len(commit.operations)
 

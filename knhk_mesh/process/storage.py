@@ -9,7 +9,7 @@ Schema 1, until 0.5.0, has none.  Its first append adds them, after the node has
 
 The first append also raises the schema's number, because earlier releases would misread the new records.  Schema 2 may
 have commits with dots ahead (`ledger/named_dots.py`).  Schema 3 may have commits with a time, rosters and
-forgotten members.
+forgotten members.  Schema 4 may have operations with a time of their own.
 
 A start checks the structure of a small journal, and of any journal that it reads from the beginning.  Of a large one
 with a checkpoint, each record is checked when it is read.
@@ -34,7 +34,7 @@ from knhk_mesh.errors import StorageError, WriteFailed, one_line
 from knhk_mesh.process.databases import connect, insert_all, is_disk_failure
 
 DATABASE = "journal.sqlite"
-SCHEMA_VERSION = 3
+SCHEMA_VERSION = 4
 SCHEMA_WITHOUT_CHECKSUMS = 1
 APPLICATION_ID = 0x6B6E686B  # "knhk"
 HEADER_BYTES = 100  # of every SQLite database; SQLite treats a shorter file as a new one

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from knhk_mesh.identity import AGENT_ID_BYTES, SIGNATURE_BYTES, AgentId, Signer, verify
 
-PROTOCOL_VERSION = 2
+PROTOCOL_VERSION = 3
 UNMARKED_VERSION = 1
 
 MAGIC = b"knhk\r\n\x001"

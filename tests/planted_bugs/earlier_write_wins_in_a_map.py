@@ -10,6 +10,6 @@ def plant():
     time_of = prepare._time_of
 
     def without_maps(state, asked, wall_ns):
-        return time_of(state, [one for one in asked if one.type != "ormap"], wall_ns)
+        return () if asked.type == "ormap" else time_of(state, asked, wall_ns)
 
     prepare._time_of = without_maps

@@ -141,6 +141,15 @@ def test_a_byzantine_node_excuses_as_much_as_it_has_signed(fault, ahead_ms, vali
     assert book.validity() == validity
 
 
+def test_the_time_that_a_byzantine_node_has_signed_for_one_operation_counts():
+    book = Register(faults=[FaultEntry("f", "byzantine", True, nodes=(2,))], byzantine=[2])
+    book.byzantine_write(2, "false", ahead_ms=0)
+    commit = book.events[-1].data
+    commit["operations"].append(commit["operations"][0] | {"time": [commit["time"][0] + 5_000_000]})
+    book.write_apart().shows(1, "early")
+    assert book.validity() == "valid"
+
+
 @pytest.mark.parametrize(("wiped", "validity"), [(1, "valid"), (2, "invalid")])
 def test_a_node_may_lose_the_later_write_with_its_disk(wiped, validity):
     book = Register(faults=["f0"]).write_apart()

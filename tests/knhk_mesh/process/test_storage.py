@@ -130,7 +130,7 @@ def damage(path: Path, how: str) -> None:
         ("garbage", "is damaged .* kept as it is"),
         ("cut", "is damaged .* kept as it is"),
         ("page", "is damaged .* kept as it is"),
-        ("newer", "has schema 99, this program knows 3"),
+        ("newer", "has schema 99, this program knows 4"),
         ("foreign", "not a journal of this program"),
     ],
 )
