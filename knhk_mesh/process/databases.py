@@ -11,9 +11,9 @@ ROWS_AT_ONCE = 256
 
 
 def connect(path: Path) -> sqlite3.Connection:
-    """A connection that locks out other processes, but not other connections of this process.
+    """A connection that shares the database only with other connections of this process, and so needs no file `-shm`.
 
-    So the event loop can read through a second connection while a thread waits for a sync.
+    The event loop can read through a second connection while a thread waits for a sync.
     """
     uri = f"{path.absolute().as_uri()}?vfs=unix-excl"
     return sqlite3.connect(uri, uri=True, timeout=0.2, isolation_level=None, check_same_thread=False)

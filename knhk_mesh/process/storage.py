@@ -1,8 +1,8 @@
 """The journal on disk: SQLite in WAL mode with synchronous=FULL.  Records are durable when `append` returns.
 
 The table `records` has the records in the order of the journal.  The table `meta` has the agent and the network.  The
-file is locked while it is open, so that two processes never write one journal.  A database that is damaged, newer than
-this program or of another agent is refused and not changed, so that a person can still rescue its data.
+folder is locked while the journal is open, so that two nodes never write one journal.  A database that is damaged,
+newer than this program or of another agent is refused and not changed, so that a person can still rescue its data.
 
 Each record has a checksum, which SQLite lacks, so a start need not verify all signatures again to notice damage.
 Schema 1, until 0.5.0, has none.  Its first append adds them, after the node has verified the records.
@@ -26,12 +26,13 @@ import sqlite3
 import stat
 import zlib
 from collections.abc import Iterable, Iterator
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 from knhk_mesh.effects import Record
 from knhk_mesh.errors import StorageError, WriteFailed, one_line
 from knhk_mesh.process.databases import connect, insert_all, is_disk_failure
+from knhk_mesh.process.folder_lock import FolderLock
 
 DATABASE = "journal.sqlite"
 SCHEMA_VERSION = 4
@@ -58,6 +59,13 @@ class Storage:
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         except OSError as error:
             raise StorageError(f"{directory}: cannot be made: {error.strerror}") from None
+        self._lock = FolderLock(directory)
+        with ExitStack() as on_failure:
+            on_failure.callback(self._lock.release)
+            self._load(agent, network)
+            on_failure.pop_all()
+
+    def _load(self, agent: bytes, network: str) -> None:
         was_empty = self.path.exists() and not self._size()
         had_wal = bool(self._size("-wal"))
         self._has_marked = False
@@ -69,11 +77,11 @@ class Storage:
         except sqlite3.OperationalError as error:
             if is_disk_failure(error):
                 raise WriteFailed(f"{self.path}: cannot be written: {error}") from None
-            why = "another node or another process has it open" if "locked" in str(error) else str(error)
-            raise StorageError(f"{self.path}: cannot be opened: {why}") from None
+            raise StorageError(f"{self.path}: cannot be opened: {error}") from None
         # SQLite's message may quote bytes that are no text
         except (sqlite3.DatabaseError, UnicodeDecodeError) as error:
             raise StorageError(f"{self.path}: is damaged ({one_line(str(error))}); it is kept as it is") from None
+        self._file_status = self.path.stat()
         self._had_checksums = self.has_checksums
         self.suspicion: str | None = None
         """Why the journal may lack records that it once had."""
@@ -85,7 +93,6 @@ class Storage:
     def _make_private(self) -> None:
         """Let only the owner read the journal, whatever its directory allows.  SQLite gives new files the same mode.
 
-        A file that exists is not opened here: closing it would release the locks of another node of this process.
         SQLite reports what fails here, if it matters.
         """
         with suppress(OSError):
@@ -127,9 +134,6 @@ class Storage:
             database.execute("PRAGMA journal_mode=WAL")
             database.execute("PRAGMA synchronous=FULL")
             database.execute("PRAGMA fullfsync=ON")  # on macOS, `fsync` leaves the data in the cache of the drive
-            database.execute("PRAGMA user_version").fetchall()  # opens the WAL, in the mode that allows a reader
-            # Lock before anything is written: a journal that another node of this process has open must fail here.
-            database.execute("PRAGMA locking_mode=EXCLUSIVE")
             database.execute("BEGIN IMMEDIATE")
             if not tables:
                 for statement in _SCHEMA.strip().splitlines():
@@ -138,7 +142,6 @@ class Storage:
                 database.execute(f"PRAGMA application_id={APPLICATION_ID}")
                 database.executemany("INSERT INTO meta VALUES (?, ?)", [("agent", agent), ("network", network)])
             database.execute("COMMIT")
-            database.execute("PRAGMA locking_mode=NORMAL")  # the next read releases the lock for `_reader`
             self._was_marked = bool(database.execute("SELECT 1 FROM meta WHERE name = 'open'").fetchall())
             self._schema: int = database.execute("PRAGMA user_version").fetchone()[0]
         except BaseException:
@@ -244,8 +247,15 @@ class Storage:
         except sqlite3.DatabaseError as error:
             raise WriteFailed(f"{self.path}: cannot be written: {error}") from None
         self._schema = SCHEMA_VERSION
-        if not self.path.exists():  # SQLite goes on writing to a deleted file, which no start would find
+        if not self._is_in_place():  # SQLite goes on writing to a deleted file, which no start would find
             raise WriteFailed(f"{self.path}: was deleted or moved while the node ran")
+
+    def _is_in_place(self) -> bool:
+        """Whether the path still leads to the open file.  A restored folder has another file, and another lock."""
+        try:
+            return os.path.samestat(self.path.stat(), self._file_status)
+        except OSError:
+            return False
 
     def _add_checksums(self) -> None:
         self._database.create_function("checksum_of", 2, _checksum, deterministic=True)
@@ -253,13 +263,14 @@ class Storage:
         self._database.execute("UPDATE records SET checksum = checksum_of(kind, data)")
 
     def close(self) -> None:
-        """Close the file and release its lock."""
+        """Close the file and release the folder."""
         if self._reader is not None:
             self._reader.close()
         if self._has_marked or self._was_marked:
             with suppress(sqlite3.Error):  # a disk that has failed; the next start then only warns
                 self._database.execute("DELETE FROM meta WHERE name = 'open'")
         self._database.close()
+        self._lock.release()
 
 
 def _checksum(kind: str, data: bytes) -> int:

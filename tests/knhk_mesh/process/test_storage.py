@@ -1,6 +1,7 @@
 """The journal on disk: what went in comes out, and a database that is not ours, or not whole, is refused and kept."""
 
 import random
+import shutil
 import sqlite3
 import subprocess
 import sys
@@ -78,8 +79,11 @@ def test_two_never_write_one_journal(tmp_path: Path) -> None:
     storage.close()
 
 
-def test_another_process_never_writes_one_journal(tmp_path: Path) -> None:
+def test_another_process_never_writes_one_journal(tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Reading the files ends the POSIX locks that this process has on them."""
     storage = opened(tmp_path)
+    copy = shutil.copytree(tmp_path, tmp_path_factory.mktemp("backup") / "copy")
+    opened(copy).close()
     other = (
         "import sys; from pathlib import Path; from knhk_mesh.process.storage import Storage\n"
         "try: Storage(Path(sys.argv[1]), agent=b'a' * 32, network='n')\n"
@@ -90,6 +94,47 @@ def test_another_process_never_writes_one_journal(tmp_path: Path) -> None:
     storage.append(RECORDS)
     assert storage.records() == RECORDS
     storage.close()
+
+
+FORKING = """
+import os, sys
+from pathlib import Path
+from knhk_mesh.process.storage import Storage
+storage = Storage(Path(sys.argv[1]), agent=b"a" * 32, network="n")
+if os.fork() == 0:
+    if sys.argv[2] == "releases":
+        storage._lock.release()
+    print("forked", flush=True)
+sys.stdin.read()
+os._exit(0)
+"""
+
+
+@pytest.mark.parametrize("child", ["waits", "releases"])
+def test_a_forked_child_neither_frees_the_folder_nor_keeps_it_locked(tmp_path: Path, child: str) -> None:
+    command = [sys.executable, "-c", FORKING, str(tmp_path), child]
+    with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
+        assert parent.stdout.readline() == b"forked\n"
+        with pytest.raises(StorageError, match="another process has it open"):
+            opened(tmp_path)
+        parent.kill()
+        parent.wait()
+        opened(tmp_path).close()
+
+
+def test_no_append_returns_after_a_copy_has_replaced_the_folder(tmp_path: Path) -> None:
+    data = tmp_path / "data"
+    filled(data)
+    shutil.copytree(data, tmp_path / "backup")
+    with closing(opened(data)) as former:
+        shutil.rmtree(data)
+        (tmp_path / "backup").rename(data)
+        with closing(opened(data)) as restored:
+            restored.append(RECORDS[:1])
+            with pytest.raises(StorageError, match="was deleted or moved"):
+                former.append(RECORDS[1:2])
+    with closing(opened(data)) as again:
+        assert again.records() == [*RECORDS, RECORDS[0]]
 
 
 @pytest.mark.parametrize(
