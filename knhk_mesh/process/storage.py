@@ -40,6 +40,8 @@ SCHEMA_WITHOUT_CHECKSUMS = 1
 APPLICATION_ID = 0x6B6E686B  # "knhk"
 HEADER_BYTES = 100  # of every SQLite database; SQLite treats a shorter file as a new one
 CHECKED_AT_START_BYTES = 32 << 20
+SQLITE_MIN = (3, 37)
+"""An earlier SQLite has no STRICT tables, and takes a database with them for damaged."""
 
 _SCHEMA = """
 CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;
@@ -55,6 +57,9 @@ class Storage:
 
     def __init__(self, directory: Path, *, agent: bytes, network: str) -> None:
         self.path = directory / DATABASE
+        if sqlite3.sqlite_version_info < SQLITE_MIN:
+            needed = ".".join(map(str, SQLITE_MIN))
+            raise StorageError(f"{self.path}: needs SQLite {needed} or later; this Python has {sqlite3.sqlite_version}")
         try:
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         except OSError as error:

@@ -308,6 +308,19 @@ def test_a_journal_of_0_5_0_gets_its_checksums_with_the_first_append(tmp_path: P
         assert storage.has_checksums and storage.records() == [*records, RECORDS[0]]
 
 
+@pytest.mark.parametrize("is_new", [True, False])
+def test_an_old_sqlite_is_named_and_changes_no_file(tmp_path: Path, monkeypatch, is_new: bool) -> None:
+    if not is_new:
+        filled(tmp_path)
+    before = {file: file.read_bytes() for file in tmp_path.iterdir()}
+    monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 36, 0))
+    with pytest.raises(StorageError, match=r"needs SQLite 3\.37 or later"):
+        opened(tmp_path)
+    assert {file: file.read_bytes() for file in tmp_path.iterdir()} == before
+    monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 37, 0))
+    opened(tmp_path).close()
+
+
 def test_a_name_that_the_schema_cannot_hold_is_damage(tmp_path: Path) -> None:
     data = filled(tmp_path)
     data = data.replace(b"CREATE TABLE meta", b"CREATE T\xc1BLE meta")
