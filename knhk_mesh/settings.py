@@ -134,6 +134,7 @@ class Settings(msgspec.Struct, frozen=True):
     """The settings of a node.  `seed` is the private key's 32 bytes.  `data` is a directory.
 
     `token` and `control` are those of the control API.  An embedded node has none, so they may be empty.
+    `has_user_secret` says that an embedded node was given no secret, and has that of its user.
     """
 
     config: NodeConfig
@@ -146,6 +147,7 @@ class Settings(msgspec.Struct, frozen=True):
     telemetry: TelemetryTable | None = None
     clock_file: Path | None = None
     via: dict[str, str] = {}
+    has_user_secret: bool = False
 
 
 def read_settings(path: Path, *, control: bool = True) -> Settings:
@@ -303,17 +305,17 @@ def check_advertised(place: str, address: str) -> None:
         raise ConfigError(f"{place}: peers cannot dial {address}; name an address of this machine")
 
 
-def read_seed(path: Path) -> bytes:
-    """The 32-byte seed of a private key, stored in hex.
+def read_seed(path: Path, what: str = "key") -> bytes:
+    """The 32-byte seed of a private key, stored in hex.  An error calls it `what`.
 
     Raises ConfigError if the file is malformed, or if others than its owner have access to it.
     """
     try:
-        seed = bytes.fromhex(_read_secret(path, "key"))
+        seed = bytes.fromhex(_read_secret(path, what))
     except ValueError:
-        raise ConfigError(f"key: {path} does not hold hexadecimal digits") from None
+        raise ConfigError(f"{what}: {path} does not hold hexadecimal digits") from None
     if len(seed) != SEED_BYTES:
-        raise ConfigError(f"key: {path} holds {len(seed)} bytes, a seed has {SEED_BYTES}")
+        raise ConfigError(f"{what}: {path} holds {len(seed)} bytes, a seed has {SEED_BYTES}")
     return seed
 
 

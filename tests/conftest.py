@@ -82,6 +82,8 @@ def _isolated_file(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as monkeypatch:
         # On a busy machine any run may be slow enough for a line of progress, and many tests compare stderr.
         monkeypatch.setattr("harness.support.activity.FIRST_LINE_S", float("inf"))
+        # A `Mesh` without a secret keeps one there, and would otherwise write to the developer's home folder.
+        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path_factory.getbasetemp() / "state"))
         yield
     # The directory of each subject stays on `sys.path`, and each later run would search all of them several times.
     sys.path[:] = import_path

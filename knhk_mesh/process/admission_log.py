@@ -47,6 +47,8 @@ class AdmissionLog(Observer):
         self._address = settings.listen if discovery is None else discovery.advertise
         shares_secret = discovery is not None and discovery.authority is not None
         self._cause = "another secret" if shares_secret else "another authority or network"
+        if settings.has_user_secret:
+            self._cause += "; this node has no `secret`, so it joins only such nodes of the same user and home folder"
         self._refusals = _RateLimit(REFUSED_MAX, REFUSED_WITHIN_S)
         self._versions = _RateLimit(PEERS_MAX, PEERS_WITHIN_S)
         self._copies = _RateLimit(PEERS_MAX, PEERS_WITHIN_S)

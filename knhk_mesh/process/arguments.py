@@ -19,7 +19,7 @@ from knhk_mesh.errors import ConfigError
 from knhk_mesh.formats.certificates import Roster, sign_roster
 from knhk_mesh.formats.commits import network_id
 from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
-from knhk_mesh.process.keys import kept_seed
+from knhk_mesh.process.keys import kept_seed, user_secret
 from knhk_mesh.process.partition_log import LOGGER, node_name
 from knhk_mesh.process.secret import CHARACTERS_MIN, RECIPE, authority_of, looks_random
 from knhk_mesh.quorum.epoch_change import FIRST_EPOCH
@@ -105,6 +105,7 @@ def settings_of(
         listen=listen,
         control="",
         telemetry=telemetry_table,
+        has_user_secret=secret is None,
     )
 
 
@@ -142,11 +143,11 @@ def _strings(place: str, given: Iterable[str]) -> list[str]:
 
 
 def _authority(secret: str | None, listen: str) -> Signer:
-    """Without a secret, any program can compute the key.  So only programs of this machine may reach the node."""
+    """Without a secret, the node takes that of its user.  Other machines lack it, so that suits only loopback."""
     if secret is None:
         if not _is_loopback(split_address(listen)[0]):
             raise ConfigError(f"secret: is needed, because other machines can reach {listen}; give all nodes the same")
-        secret = ""
+        secret = user_secret()
     elif not isinstance(secret, str) or len(secret) < CHARACTERS_MIN:
         raise ConfigError(
             f"secret: is a random string of at least {CHARACTERS_MIN} characters; make one with: {RECIPE}"

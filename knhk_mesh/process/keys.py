@@ -1,4 +1,4 @@
-"""The private key of an embedded node, which lies in its data directory beside the journal."""
+"""The random files of an embedded node: its private key beside the journal, and the secret of its user."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ import tempfile
 from contextlib import suppress
 from pathlib import Path
 
-from knhk_mesh.errors import StorageError, WriteFailed, one_line
+from knhk_mesh.errors import ConfigError, StorageError, WriteFailed, one_line
 from knhk_mesh.identity import SEED_BYTES, Signer
 from knhk_mesh.process.storage import DATABASE
 from knhk_mesh.settings import read_seed
 
 KEY_FILE = "node.key"
+USER_SECRET_FILE = Path("knhk", "mesh.secret")
 
 
 def node_id(data: str | os.PathLike[str]) -> str:
@@ -37,10 +38,38 @@ def kept_seed(data: Path) -> bytes:
     return read_seed(path)
 
 
+def user_secret() -> str:
+    """The secret of all nodes of this user that are given none.  The first call makes it.  Raises ConfigError."""
+    path = _state_folder() / USER_SECRET_FILE
+    try:
+        if not path.exists():
+            _make_key(path)
+        return read_seed(path, "the user's secret").hex()
+    except OSError as error:
+        raise _secret_needed(f"{path} cannot be written: {error.strerror}") from None
+    except ConfigError as error:
+        raise _secret_needed(str(error)) from None
+
+
+def _state_folder() -> Path:
+    """The user's folder for lasting state, by the XDG Base Directory Specification."""
+    named = Path(os.environ.get("XDG_STATE_HOME", ""))
+    if named.is_absolute():
+        return named
+    home = os.path.expanduser("~")  # noqa: PTH111  (Path may raise)
+    if not Path(home).is_absolute() or not os.path.isdir(home):  # noqa: PTH112  (Path may raise)
+        raise _secret_needed(f"this user has no home folder ({home}) to keep one in")
+    return Path(home, ".local", "state")
+
+
+def _secret_needed(why: str) -> ConfigError:
+    return ConfigError(one_line(f"secret: is needed, so pass `secret` to Mesh: {why}"))
+
+
 def _make_key(path: Path) -> None:
     """The file appears whole and durable, or not at all.  A journal whose key is lost could never be opened again."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    with tempfile.NamedTemporaryFile("w", dir=path.parent, prefix=f".{KEY_FILE}.") as draft:
+    with tempfile.NamedTemporaryFile("w", dir=path.parent, prefix=f".{path.name}.") as draft:
         draft.write(secrets.token_hex(SEED_BYTES) + "\n")
         draft.flush()
         os.fsync(draft.fileno())
