@@ -7,8 +7,12 @@ needs an operation that resets it.  `dotted.py` has the state and the join.
 An update is `[key, type, action, value]`.  One key with two types has two values.  The dots that an inner operation
 names are those of other updates of the map, because these have made the inner value.
 
-The values under a key are computed when they are first needed, and each further update is applied to them.  Otherwise
-each update of a key would take longer than the one before.  After a remove they are computed again.
+A key with several updates keeps its objects, and each further update is applied to them.  Otherwise each update of a
+key would take longer than the one before.  After a remove they are computed again.
+
+A read only copies the *view*, which has the plain values of all keys and is part of a checkpoint.  An operation renews
+the view of its key at once if the key has few updates.  A key with many may have a large value, which must not be
+listed for each write.  So it becomes *stale*, and waits for the next read or checkpoint.
 
 No update of a present key can be dropped, not even an overwritten one: a concurrent remove may take away the later
 update and uncover it.  But only a remove needs the updates themselves.  So compaction keeps the values and the newest
@@ -34,6 +38,7 @@ from knhk_mesh.crdt.write_time import WriteTime
 
 MAPS_MAX = 8
 """The greatest number of maps inside each other.  Without a limit, the stack would decide which commits are valid."""
+FEW_UPDATES = 8
 
 
 class _Aside(NamedTuple):
@@ -49,11 +54,15 @@ class _Batch(NamedTuple):
 
 
 class _Snapshot(NamedTuple):
-    """`values` has the snapshot of each type's object, for the keys in `aside`."""
+    """`values` has the snapshot of each type's object, for the keys in `aside`.
+
+    `view` is JSON, because a counter may exceed the 64 bits of msgpack.  A checkpoint of 0.8.0 has none.
+    """
 
     dotted: bytes
     aside: dict[Element, _Aside]
     values: dict[Element, dict[str, bytes]]
+    view: bytes | None = None
 
 
 class ORMap(Dotted):
@@ -62,7 +71,7 @@ class ORMap(Dotted):
     Its actions are `update`, with `[key, type, action, value]` as value, and `remove`, with the key as value.
     """
 
-    __slots__ = ("_aside", "_computed", "_past")
+    __slots__ = ("_aside", "_computed", "_is_sorted", "_past", "_stale", "_view")
 
     ACTIONS: ClassVar[tuple[str, ...]] = ("update", "remove")
     NAMES_SEEN: ClassVar[tuple[str, ...]] = ACTIONS
@@ -72,6 +81,9 @@ class ORMap(Dotted):
         self._computed: dict[Element, dict[str, CrdtType]] = {}
         self._aside: dict[Element, _Aside] = {}
         self._past: Past | None = None
+        self._view: dict[str, Any] = {}
+        self._is_sorted = True
+        self._stale: dict[Element, None] = {}  # an empty set would take three times the memory, in each inner map
 
     @classmethod
     def scope(cls, action: str, value: Any) -> Scope | None:
@@ -108,8 +120,11 @@ class ORMap(Dotted):
 
     def value(self) -> dict[str, Any]:
         """The values by "key:type", ascending."""
-        values = {f"{key}:{name}": one.value() for key in self._present for name, one in self._values(key).items()}
-        return dict(sorted(values.items()))
+        self._renew_stale()
+        if not self._is_sorted:
+            self._view = {label: self._view[label] for label in sorted(self._view)}
+            self._is_sorted = True
+        return _copy_of(self._view)
 
     def compact(self, past: Past) -> None:
         super().compact(past)
@@ -135,21 +150,29 @@ class ORMap(Dotted):
     def summary(self) -> bytes:
         keys = []
         for key in sorted(self._present):
-            updates = len(self._present[key]) + (self._aside[key].updates if key in self._aside else 0)
-            keys.append((key, updates, sorted((name, value.summary()) for name, value in self._values(key).items())))
+            summaries = sorted((name, value.summary()) for name, value in self._values(key).items())
+            keys.append((key, self._count_updates(key), summaries))
         return msgspec.msgpack.encode(keys)
 
     def snapshot(self) -> bytes:
         values = {key: {name: value.snapshot() for name, value in self._values(key).items()} for key in self._aside}
-        return msgspec.msgpack.encode(_Snapshot(super().snapshot(), self._aside, values))
+        self._renew_stale()
+        view = msgspec.json.encode(self._view)
+        return msgspec.msgpack.encode(_Snapshot(super().snapshot(), self._aside, values, view))
 
     @classmethod
     def restore(cls, snapshot: bytes, past: Past) -> Self:
-        dotted, aside, values = msgspec.msgpack.decode(snapshot, type=_Snapshot)
+        dotted, aside, values, view = msgspec.msgpack.decode(snapshot, type=_Snapshot)
         new = super().restore(dotted, past)
         new._aside, new._past = aside, past
         for key, by_type in values.items():
             new._computed[key] = {name: crdt.TYPES[name].restore(data, past) for name, data in by_type.items()}
+        if view is None:
+            for key in new._present:
+                new._renew(key)
+        else:
+            new._view = msgspec.json.decode(view)
+            new._is_sorted = False
         return new
 
     @classmethod
@@ -179,15 +202,45 @@ class ORMap(Dotted):
 
     def _add(self, key: Element, dot: Dot, entry: Entry) -> None:
         if dot in self._present.get(key, ()):  # in a forged state, `entry` may replace another update
-            self._computed.pop(key, None)
+            self._forget_values(key)
         super()._add(key, dot, entry)
         if key in self._computed and dot in self._present[key]:
             _apply_update(self._computed[key], dot, entry)
+        self._changed(key)
 
     def _remove(self, key: Element, dots: Collection[Dot]) -> None:
         self._bring_back(key)
         super()._remove(key, dots)
+        self._forget_values(key)
+        self._changed(key)
+
+    def _forget_values(self, key: Element) -> None:
         self._computed.pop(key, None)
+        for name in crdt.TYPES:
+            self._view.pop(f"{key}:{name}", None)
+
+    def _count_updates(self, key: Element) -> int:
+        aside = self._aside.get(key)
+        return len(self._present.get(key, ())) + (aside.updates if aside else 0)
+
+    def _changed(self, key: Element) -> None:
+        if self._count_updates(key) <= FEW_UPDATES:
+            self._renew(key)
+        else:
+            self._stale[key] = None
+
+    def _renew_stale(self) -> None:
+        for key in self._stale:
+            self._renew(key)
+        self._stale.clear()
+
+    def _renew(self, key: Element) -> None:
+        """Put the present values of `key` into the view."""
+        for name, one in self._values(key).items():
+            label = f"{key}:{name}"
+            if label not in self._view:
+                self._is_sorted = False
+            self._view[label] = one.value()
 
     def _value_under(self, key: Element, name: str) -> CrdtType:
         """The object of the type `name` under a key, only for reading."""
@@ -195,13 +248,26 @@ class ORMap(Dotted):
 
     def _values(self, key: Element) -> dict[str, CrdtType]:
         """The objects under a key, by type, only for reading.  The order of the key's updates does not matter."""
-        if key not in self._present:
-            return {}
-        if key not in self._computed:
-            self._computed[key] = {}
-            for dot, entry in self._present[key].items():
-                _apply_update(self._computed[key], dot, entry)
-        return self._computed[key]
+        if key in self._computed:
+            return self._computed[key]
+        values: dict[str, CrdtType] = {}
+        updates = self._present.get(key, {})
+        for dot, entry in updates.items():
+            _apply_update(values, dot, entry)
+        if len(updates) > 1:  # most keys of a large map have one update, and their objects would double its memory
+            self._computed[key] = values
+        return values
+
+
+def _copy_of(view: dict[str, Any]) -> dict[str, Any]:
+    """A copy that shares no list and no dict with `view`.  A list has only elements."""
+    copy = view.copy()
+    for label, value in view.items():
+        if type(value) is list:
+            copy[label] = value.copy()
+        elif type(value) is dict:
+            copy[label] = _copy_of(value)
+    return copy
 
 
 def _apply_update(values: dict[str, CrdtType], dot: Dot, entry: Entry) -> None:

@@ -2,9 +2,10 @@
 
 from random import Random
 
+import msgspec
 import pytest
 
-from knhk_mesh.crdt import TYPES, Stamp
+from knhk_mesh.crdt import TYPES, Stamp, ormap
 
 AUTHOR = b"a" * 32
 STEPS = 60
@@ -93,3 +94,64 @@ def test_the_snapshot_of_a_value_that_keeps_its_size_does_not_grow(kind, request
             state.compact(past)
             sizes.append(len(state.snapshot()))
     assert sizes[-1] <= sizes[0] + 8  # some numbers have become longer
+
+
+def updated(state, number, *update):
+    stamp = Stamp(number, AUTHOR, (number.to_bytes(32, "big"), 0))
+    state.apply("update", state.prepare("update", list(update)), stamp)
+
+
+def count_calls(monkeypatch, owner, name):
+    calls, function = [], getattr(owner, name)
+    monkeypatch.setattr(owner, name, lambda *arguments: calls.append(name) or function(*arguments))
+    return calls
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize(
+    "write", [("lwwregister", "write", 1), ("orset", "add", 1), ("gcounter", "increment", 1)], ids=lambda one: one[0]
+)
+def test_a_read_of_a_map_computes_only_the_busy_keys_that_have_changed(monkeypatch, write, restarts):
+    state, past = TYPES["ormap"](), Past()
+    for number in range(150):
+        updated(state, number, f"key{number % 100}", *write)
+    if restarts:
+        state.compact(past)
+        state = TYPES["ormap"].restore(state.snapshot(), past)
+    computed = count_calls(monkeypatch, TYPES[write[0]], "value")
+    assert len(state.value()) == 100 and not computed
+    for number in range(150, 250):
+        updated(state, number, "key7", *write)
+    assert len(computed) < ormap.FEW_UPDATES
+    computed.clear()
+    assert state.value() == state.value() and len(computed) == 1
+
+
+def test_the_view_of_a_map_equals_that_of_a_new_map_with_its_updates():
+    for seed in range(20):
+        state = TYPES["ormap"]()
+        for step, operation in enumerate(operations("ormap", Random(seed))):
+            state.apply(*operation)
+            if step % 7 == 0:
+                expected = TYPES["ormap"]().join(state).value()
+                assert list(state.value().items()) == sorted(expected.items())
+
+
+def test_a_caller_may_change_the_value_of_a_map():
+    state = TYPES["ormap"]()
+    updated(state, 0, "k", "ormap", "update", ["j", "gset", "add", 1])
+    value = state.value()
+    value["k:ormap"]["j:gset"].append(2)
+    value["k:ormap"]["other"] = value["other"] = 3
+    assert state.value() == {"k:ormap": {"j:gset": [1]}}
+
+
+@pytest.mark.parametrize("fields", [3, 4], ids=["as 0.8.0 wrote it", "with the view"])
+def test_the_snapshot_of_a_map_keeps_a_counter_beyond_64_bits(fields):
+    state, past = TYPES["ormap"](), Past()
+    for number in range(2**11 + 1):
+        updated(state, number, "k", "gcounter", "increment", 2**53)
+    updated(state, 2**12, "j", "ewflag", "enable", None)
+    state.compact(past)
+    snapshot = msgspec.msgpack.encode(msgspec.msgpack.decode(state.snapshot())[:fields])
+    assert TYPES["ormap"].restore(snapshot, past).value() == {"j:ewflag": True, "k:gcounter": 2**64 + 2**53}

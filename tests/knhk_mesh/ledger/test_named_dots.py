@@ -64,12 +64,12 @@ def test_a_batch_tells_the_client_what_single_writes_would():
 def test_an_update_and_a_read_of_a_busy_key_take_no_more_steps_than_the_first(monkeypatch):
     applied = []
     apply = LWWRegister.apply
-    monkeypatch.setattr(LWWRegister, "apply", lambda *arguments: (applied.append(1), apply(*arguments)))
+    monkeypatch.setattr(LWWRegister, "apply", lambda *arguments: (applied.append(number), apply(*arguments)))
     mesh = Shell(1)
     for number in range(100):
         write(mesh, 0, "ormap", ("update", ["k", "lwwregister", "write", number]))
         assert mesh.read(0, "ormap") == {"k:lwwregister": number}
-    assert len(applied) == 100
+    assert applied.count(99) <= applied.count(0) <= 2
 
 
 @pytest.mark.parametrize("ahead", [b"\x01", bytes(38) + b"\x01", b"\xff" * 38, b"\x00\x01" + bytes(36)])
