@@ -10,7 +10,7 @@ from tests.without_shrinking import MAIN
 HERE = Path(__file__).parent
 FIRST, SECOND, THIRD = "678abb5", "5ee419d", "3c86468"
 """The folders of the two releases of 0.1.0, and of 0.2.0.  Each folder is named after its release's commit."""
-V0_3, V0_4, V0_5, V0_6, V0_7 = "249b50c", "ee9ba8b9", "1f8d9a95", "9135ed99", "b4aebda4"
+V0_3, V0_4, V0_5, V0_6, V0_7, V0_8 = "249b50c", "ee9ba8b9", "1f8d9a95", "9135ed99", "b4aebda4", "723eabaf"
 
 
 def unpack(release: str, directory: Path) -> None:

@@ -147,7 +147,8 @@ def module_paths(root: Path) -> Iterator[tuple[str, list[str]]]:
 def by_place(*found: tuple[str, list[str]]) -> dict[str, set[str]]:
     places: dict[str, set[str]] = {}
     for place, words in found:
-        places.setdefault(place, set()).update(words)
+        # A choice such as "n - f" is several words in surface.txt.
+        places.setdefault(place, set()).update(" ".join(words).split())
     return places
 
 

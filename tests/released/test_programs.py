@@ -1,9 +1,11 @@
 """The users' projects of each release since 0.3.0 still give their results, wherever they are unpacked."""
 
+import fcntl
 import json
 import os
 import socket
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -20,7 +22,7 @@ from tests.further_cases import nightly
 from tests.harness.disks.nodes import needs_servers
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 from tests.harness.namespaces.servers_here import needs_namespaces
-from tests.released.stored_files import V0_3, V0_4, V0_5, V0_6, V0_7, harness_without_shrinking, program, unpack
+from tests.released.stored_files import V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, harness_without_shrinking, program, unpack
 
 MADE_IN = Path("/srv/project")
 BASE_IMAGE = os.environ.get("BASE_IMAGE") or "knhk-base"  # as for `make images`
@@ -115,6 +117,8 @@ def further(*values, marks=()):
         further(V0_7, "web", "replay store-bug/names/latest", "recovery/not-recovered", on_python_3_11("f6786cbcaadd")),
         case(V0_7, "packed", "replay .", LOST_WRITE),
         further(V0_7, "script", "replay store/test_tickets/latest", marks=[needs_namespaces]),
+        case(V0_8, "drawn", "replay store/swarm-scenes/latest"),
+        case(V0_8, "drawn", "replay store/partial-faults/latest"),
     ],
 )
 def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace_hash):
@@ -127,7 +131,7 @@ def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace
         assert record["trace_hash"].startswith(trace_hash)
 
 
-@pytest.mark.parametrize(("release", "folder"), [(V0_3, "."), (V0_4, "."), (V0_5, "."), (V0_6, "."), (V0_7, ".")])
+@pytest.mark.parametrize(("release", "folder"), [(one, ".") for one in (V0_3, V0_4, V0_5, V0_6, V0_7, V0_8)])
 def test_each_stored_plan_and_subject_is_read(project):
     """This includes the files of the runs that replay only at night."""
     assert [read_plan(file) for file in project.rglob("plan.json")]
@@ -184,6 +188,8 @@ def test_stored_files_are_read(project, command, exit_code):
         (V0_4, "night", "pytest corpus", 1, "writes-follow-reads"),
         (V0_5, "night", "pytest corpus", 1, "lost-write"),
         (V0_7, "known", "pytest corpus", 1, "1 failed, 1 xfailed"),
+        (V0_8, "known", "pytest corpus", 1, "1 failed, 1 xfailed"),
+        (V0_8, "drawn", "harness join shard1 shard2 --store joined", 0, ""),
         (V0_7, "model", "harness check went-back.jsonl --model lossy:COUNTER", 1, "invalid"),
         *nightly(
             (V0_7, "model", "harness check dropped.jsonl --model lossy:COUNTER", 0, "valid"),
@@ -235,6 +241,14 @@ def test_the_next_nightly_run_knows_the_stored_failure(project, campaign):
     assert known in latest["failures"]
 
 
+@contextmanager
+def locked(path):
+    """Two releases have the same ports, so parallel workers take turns."""
+    with path.open() as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
 def is_free(port):
     with socket.socket(type=socket.SOCK_DGRAM) as probe:
         try:
@@ -251,12 +265,14 @@ def is_free(port):
         (V0_5, "mesh", (17301, 17302, 17303), "dae5d5b0be63"),
         (V0_6, "mesh", (17311, 17312, 17313), "4bc2bbb9de72"),
         (V0_7, "mesh", (17321, 17322, 17323), "11f6a650fcf6"),
+        (V0_8, "mesh", (17321, 17322, 17323), "01973ff1f4f5"),
     ],
 )
 def test_a_program_that_embeds_the_mesh_has_its_data(project, ports, node_id):
     """The ports are fixed, because the nodes have stored each other's addresses."""
-    if not all(map(is_free, ports)):
-        pytest.skip(f"another program uses one of the ports {ports}")
-    code, output = program(project, "notes")
+    with locked(Path(__file__)):
+        if not all(map(is_free, ports)):
+            pytest.skip(f"another program uses one of the ports {ports}")
+        code, output = program(project, "notes")
     expected = [f"id: {node_id}", *NOTES_VALUES]
     assert code == 0 and output.splitlines()[: len(expected)] == expected, output

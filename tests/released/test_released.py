@@ -28,6 +28,7 @@ from tests.released.stored_files import (
     V0_5,
     V0_6,
     V0_7,
+    V0_8,
     harness_without_shrinking,
     program,
     unpack,
@@ -45,7 +46,7 @@ SHORT_CUT_HASHES = {
     V0_6: "7bec0da46423",
     V0_7: "a99411a4664f",
 }
-each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD, V0_3, V0_4, V0_5, V0_6, V0_7])
+each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8])
 
 
 def pinned(release):
@@ -132,8 +133,10 @@ def test_pytest_takes_a_path_without_the_topic():
 @each_release_with_files
 @pytest.mark.usefixtures("without_shrinking")
 def test_stored_runs_keep_their_verdicts(files, release, capsys):
-    (simulated,), (local,) = files.glob("store/short-cut/*-0"), files.glob("store/short-cut/*-1")
-    assert main(["check", str(simulated)]) == main(["check", str(local)]) == main(["replay", str(simulated)]) == 0
+    (simulated,) = files.glob("store/short-cut/*-0")
+    for run in (simulated, *files.glob("store/short-cut/*-1")):  # the second, if there is one, ran on processes
+        assert main(["check", str(run)]) == 0
+    assert main(["replay", str(simulated)]) == 0
     assert f"trace hash: {SHORT_CUT_HASHES.get(release, '')}" in capsys.readouterr().out
     for plan in list(files.glob("store/too-strict/*-0/**/plan.json")):
         for command in ("check", "replay"):
