@@ -86,7 +86,7 @@ class Storage:
         # SQLite's message may quote bytes that are no text
         except (sqlite3.DatabaseError, UnicodeDecodeError) as error:
             raise StorageError(f"{self.path}: is damaged ({one_line(str(error))}); it is kept as it is") from None
-        self._file_status = self.path.stat()
+        self._open_files = {file: file.stat() for file in (self.path, self.path.with_name(DATABASE + "-wal"))}
         self._had_checksums = self.has_checksums
         self.suspicion: str | None = None
         """Why the journal may lack records that it once had."""
@@ -256,9 +256,12 @@ class Storage:
             raise WriteFailed(f"{self.path}: was deleted or moved while the node ran")
 
     def _is_in_place(self) -> bool:
-        """Whether the path still leads to the open file.  A restored folder has another file, and another lock."""
+        """Whether the paths still lead to the open files.
+
+        A restored folder has other files, and another lock.  And a tool that gets to open the database deletes its WAL.
+        """
         try:
-            return os.path.samestat(self.path.stat(), self._file_status)
+            return all(os.path.samestat(file.stat(), status) for file, status in self._open_files.items())
         except OSError:
             return False
 

@@ -137,6 +137,18 @@ def test_no_append_returns_after_a_copy_has_replaced_the_folder(tmp_path: Path) 
         assert again.records() == [*RECORDS, RECORDS[0]]
 
 
+def test_no_append_returns_after_a_tool_has_deleted_the_wal(tmp_path: Path) -> None:
+    tool = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT 1 FROM meta').connection.close()"
+    with closing(opened(tmp_path)) as storage:
+        storage.append(RECORDS[:1])
+        (tmp_path / DATABASE).read_bytes()  # ends SQLite's lock
+        subprocess.run([sys.executable, "-c", tool, tmp_path / DATABASE], check=True)
+        with pytest.raises(StorageError, match="was deleted or moved"):
+            storage.append(RECORDS[1:2])
+    with closing(opened(tmp_path)) as again:
+        assert again.records()[0] == RECORDS[0]
+
+
 @pytest.mark.parametrize(
     ("agent", "network", "said"), [(OTHER, "n", "belongs to agent 6161"), (AGENT, "m", 'network "n"')]
 )
