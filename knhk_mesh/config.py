@@ -109,6 +109,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     forget_after_ns: int = 3_600_000 * MILLISECOND
     observe: tuple[str, ...] = ()
     discovery: DiscoveryConfig | None = None
+    folder_id: str = ""
+    """Tells the node's data folder from each copy of it.  Empty if that is not known."""
 
     def __post_init__(self) -> None:
         nodes = len(self.peers) + 1

@@ -7,6 +7,7 @@
     │   ├── InvalidRequest
     │   ├── NoQuorum
     │   │   └── VotersDiffer
+    │   ├── NoPeers
     │   ├── Overloaded
     │   └── NotRunning
     ├── OutcomeUnknown    a write that may or may not take effect
@@ -69,6 +70,10 @@ class NoQuorum(Refused):
 
 class VotersDiffer(NoQuorum):
     """Live peers have another list of voters, so the quorums of this node need not overlap with theirs."""
+
+
+class NoPeers(Refused):
+    """No peer can confirm a wait, or has taken over the data of a node that wants to leave."""
 
 
 class Overloaded(Refused):

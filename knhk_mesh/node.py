@@ -5,8 +5,8 @@
     timer(now, timer)            a timer that the node had set
     persisted(now, token)        a Persist effect, and all before it, is durable
     submit(now, request, what)   a client's request; the Reply effect has the same number
-    abandon(now, request)        the client no longer waits for the answer to a wait without a time limit
-    leave(now)                   the node is about to go for good
+    abandon(now, request)        the client no longer waits for the answer
+    leave(now)                   the node goes for good, after `is_leaving` and a hand-over
 
 With an archive, the shell also calls `take_checkpoint` after `persisted`, and writes what it gets (`checkpoints`).
 
@@ -67,7 +67,6 @@ from knhk_mesh.requests import (
     Command,
     Digest,
     Digests,
-    HandOver,
     Indefinite,
     Kept,
     Members,
@@ -93,7 +92,7 @@ TOLD_EVERY_ROUNDS = 10
 """The number of rounds between two reports of selections and resources."""
 EFFECTS_A_CALL_MAX = 4096
 """The most effects that one call can add before the node notices that its disk has stalled."""
-HAS_LEFT = "this node has left the mesh; restart it to join again"
+HAS_LEFT = "this node is leaving the mesh, or has left it; restart it to join again"
 REPORTED_AGAIN_RECORDS = 8192
 """A start also reports the node's own commits in so many records before its checkpoint."""
 
@@ -180,6 +179,7 @@ class Node:
             measured=self.topology.measured,
             round_trip=self.topology.round_trip,
             identity_durable=self._output.identity_durable,
+            is_settled=self._is_settled,
             verify=verify,
             sample=self._sample,
         )
@@ -221,6 +221,8 @@ class Node:
         self._random = random
         self._next_round = 0
         self._started = 0
+        self.is_leaving = False
+        """The shell sets this while it hands the node's data over, and resets it if that fails."""
         self._journal_bytes_at_start = self.checkpoints.journal_bytes
 
     def _replay(self, records: Iterable[Record], *, intact: bool, reports: bool) -> list[Event]:
@@ -269,14 +271,21 @@ class Node:
         """Tell the peers that this node leaves, and refuse writes from now on.  Does nothing with static peers."""
         if self.discovery is None:
             return []
+        self.is_leaving = True
         # The peers will not answer any more, so open waits could never end.
         refusals = [Reply(request, Refusal(HAS_LEFT)) for request in self.convergence.abandon_all()]
         return self._release([*self.discovery.leave(now), *refusals])
 
     def abandon(self, now: Instant, request: int) -> list[Effect]:
-        """Forget the wait with this number, if it is still open.  It then gets no Reply."""
+        """Forget the wait or the read with this number, if it is still open.  It then gets no Reply."""
         self.convergence.abandon(request)
+        self._output.abandon(request)
         return []
+
+    def _is_settled(self, now: int) -> bool:
+        """Whether this node may confirm the wait of a peer.  `convergence` says why it may not at its start and end."""
+        knows_members = self.discovery is None or now - self._started >= self.convergence.settling_ns
+        return knows_members and not self.is_leaving
 
     def receive(self, now: Instant, peer: AgentId, frame: bytes) -> list[Effect]:
         """Process a frame from `peer`.
@@ -488,6 +497,8 @@ class Node:
 
     def submit(self, now: Instant, request: int, what: Command) -> list[Effect]:
         """Process the client's request `what`.  Exactly one Reply with the number `request` follows, now or later."""
+        if isinstance(what, Read) and what.level == "local":
+            return self._release([Reply(request, self._read(what))])
         if self._stalled:
             return self._release(
                 [Reply(request, Refusal("overloaded: too many effects wait for the disk", Overloaded))]
@@ -499,8 +510,8 @@ class Node:
             return self._release([Reply(request, refusal)])
         if isinstance(what, Write):
             return self._release(self._write(now, request, what))
-        if isinstance(what, Read) and what.level == "quorum":
-            return self._release(self.member.after_quorum(now, request, partial(self._read, what)))
+        if isinstance(what, Read):
+            return self._release(self.member.after_quorum(now, request, lambda _: [Reply(request, self._read(what))]))
         return self._release([Reply(request, self._answer(now, what))])
 
     def _begin_wait(self, now: Instant, request: int, what: Wait) -> Changes:
@@ -508,9 +519,7 @@ class Node:
             return [Reply(request, Refusal("overloaded: too many requests wait for the peers", Overloaded))]
         if self.discovery is not None and self.discovery.left:
             return [Reply(request, Refusal(HAS_LEFT))]
-        if isinstance(what, HandOver):
-            return self.convergence.hand_over(now, request)
-        return self.convergence.catch_up(now.monotonic, request)
+        return self.convergence.begin(now, request, what)
 
     def _refusal_of_voters(self, now: Instant) -> Refusal | None:
         """Why the lists of voters allow no stable write and no quorum read now, or None."""
@@ -526,9 +535,7 @@ class Node:
             return False
         return self.convergence.expects_peers and now.monotonic - self._started < self.config.peer_timeout_ns
 
-    def _answer(self, now: Instant, what: Read | Digest | CertificateOf | Status | Members) -> Result:
-        if isinstance(what, Read):
-            return self._read(what)
+    def _answer(self, now: Instant, what: Digest | CertificateOf | Status | Members) -> Result:
         if isinstance(what, Digest):
             state = self.replica.state
             return Digests(root=state.merkle_root, digest=state.digest(), heads=tuple(state.version))
@@ -544,14 +551,24 @@ class Node:
         return self.registry.heard_since(now.monotonic - self.config.peer_timeout_ns)
 
     def _write(self, now: Instant, request: int, what: Write) -> Changes:
+        def commit(monotonic: int) -> Changes:
+            return self._commit(Instant(monotonic, now.wall), request, what, since=now.monotonic)
+
+        if what.level == "stable" and self._refusal_of_write(now, what) is None:
+            return self.member.after_quorum(now, request, commit)
+        return commit(now.monotonic)
+
+    def _refusal_of_write(self, now: Instant, what: Write) -> Refusal | None:
         if self.agent_id in self.replica.log.proofs:
-            why = "this node's own key is proven to have forked: nobody would take in what it writes"
-            return [Reply(request, Refusal(why))]
-        if self.discovery is not None and self.discovery.left:
-            return [Reply(request, Refusal(HAS_LEFT))]
-        shut = self.member.gate(now, what.level)
-        if shut is not None:
-            return [Reply(request, shut)]
+            return Refusal("this node's own key is proven to have forked: nobody would take in what it writes")
+        if self.is_leaving:
+            return Refusal(HAS_LEFT)
+        return self.member.gate(now, what.level)
+
+    def _commit(self, now: Instant, request: int, what: Write, *, since: int) -> Changes:
+        """Make the commit of a write that was requested at the time `since`, unless the node refuses it now."""
+        if (refusal := self._refusal_of_write(now, what)) is not None:
+            return [Reply(request, refusal)]
         try:
             prepared = prepare_operations(self.replica.state, what.operations, now.wall)
         except InvalidOperation as error:
@@ -561,7 +578,7 @@ class Node:
         if self.member.gated(what.level):
             self._gated.add(request)
         if what.level == "stable":
-            return [*out, *self.member.certify(now, request, commit, written)]
+            return [*out, *self.member.certify(since, request, commit, written)]
         return [*out, Reply(request, written)]
 
     def _read(self, what: Read) -> Result:

@@ -7,6 +7,9 @@ depends on it (Strom and Yemini, 1985).
 
 Probes, echoes and the detector's events are free and need not wait.  Otherwise a node with a slow disk would seem
 unreachable.  They mention an incarnation or an enrolment only after it is durable.
+
+The answer to a read waits, too, but is not counted: it is no work for the disk, and so must not stall the node.  It is
+dropped if its client gives up, so the waiting clients limit the number of such answers.
 """
 
 from __future__ import annotations
@@ -14,7 +17,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 
-from knhk_mesh.effects import Effect, Event, Persist, Record, Send, SetTimer
+from knhk_mesh.effects import Effect, Event, Persist, Record, Reply, Send, SetTimer
+from knhk_mesh.requests import Value
 
 IDENTITY_RECORDS = ("incarnation", "enrolled")
 
@@ -27,9 +31,10 @@ class OutputCommit:
         self._durable = 0
         self._identity_token = 0  # token of the last Persist with an incarnation or an enrolment
         self._held_back: deque[tuple[int, Effect]] = deque()
+        self._reads: dict[int, tuple[int, Reply]] = {}  # by request
 
     def __len__(self) -> int:
-        """The number of effects that wait for the disk."""
+        """The number of effects that wait for the disk, without the answers to reads."""
         return len(self._held_back)
 
     @property
@@ -53,6 +58,8 @@ class OutputCommit:
         for effect in effects:
             if isinstance(effect, SetTimer) or (isinstance(effect, (Send, Event)) and effect.free):
                 out.append(effect)
+            elif isinstance(effect, Reply) and isinstance(effect.result, Value):
+                self._reads[effect.request] = (self._token, effect)
             else:
                 self._held_back.append((self._token, effect))
         return out
@@ -63,7 +70,15 @@ class OutputCommit:
         free: list[Effect] = []
         while self._held_back and self._held_back[0][0] <= self._durable:
             free.append(self._held_back.popleft()[1])
+        for written, reply in list(self._reads.values()):
+            if written <= self._durable:
+                del self._reads[reply.request]
+                free.append(reply)
         return free
+
+    def abandon(self, request: int) -> None:
+        """Drop the answer to this read, if it still waits."""
+        self._reads.pop(request, None)
 
     def identity_durable(self, records: Sequence[Record]) -> bool:
         """Whether this node's incarnation and its enrolments are durable, so that probes and echoes may mention them.

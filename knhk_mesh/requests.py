@@ -31,8 +31,8 @@ class ClientOperation(msgspec.Struct, frozen=True):
 class Write(msgspec.Struct, frozen=True, tag_field="request", tag="write"):
     """Carry out all operations in one commit.
 
-    With level `local`, the answer comes when the commit is durable on this node.  With `stable`, it comes with a
-    certificate of n - f members.
+    With level `local`, the answer comes when the commit is durable on this node.  With `stable`, the node first
+    accepts everything that n - f members have accepted, and the answer comes with a certificate of n - f members.
     """
 
     operations: tuple[ClientOperation, ...]
@@ -76,7 +76,12 @@ class CatchUpWithPeers(msgspec.Struct, frozen=True, tag_field="request", tag="ca
 
 
 class HandOver(msgspec.Struct, frozen=True, tag_field="request", tag="hand-over"):
-    """Answer when the live peers have all that this node has written until now.  It has no time limit."""
+    """Answer when the live peers have all that this node has written until now.  It has no time limit.
+
+    A node that wants `to_leave` also hands over what others have written, because it may have the only copy.
+    """
+
+    to_leave: bool = False
 
 
 Wait = CatchUpWithPeers | HandOver

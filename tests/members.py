@@ -1,7 +1,7 @@
 """What tests of members share: a healthy mesh with a roster, and what to do with it."""
 
 from knhk_mesh.formats.certificates import read_statement
-from knhk_mesh.formats.frames import Frontier, decode_frame, encode_frame
+from knhk_mesh.formats.frames import Frontier, Propose, decode_frame, encode_frame
 from knhk_mesh.requests import Read
 from tests.mesh_shell import Shell
 
@@ -29,6 +29,20 @@ def stable(shell, number, element, request=7, **delivery):
     shell.add(number, element, level="stable", request=request)
     shell.deliver(**delivery)
     return result(shell, number, request)
+
+
+def propose(shell, number, element, request=7):
+    """A stable write up to its commit.  The frames that propose it wait in `frames`."""
+    shell.add(number, element, level="stable", request=request)
+    proposals = []
+
+    def hold_back(source, target, frame):
+        if isinstance(frame, Propose):
+            proposals.append((source, target, encode_frame(frame)))
+        return isinstance(frame, Propose)
+
+    drop(shell, hold_back)
+    shell.frames += proposals
 
 
 def isolate(*numbers):

@@ -101,9 +101,10 @@ class Discovery:
 
     @property
     def has_seeds(self) -> bool:
-        """Whether this node was told of another member.  The list of seeds may name this node, too."""
+        """Whether this node was told of another member that has not left.  The seeds may name this node, too."""
         own_addresses = {self._own.advertise, *self.own_seeds}
-        return any(seed.agent_id != self._me and seed.addr not in own_addresses for seed in self._own.seeds)
+        others = [seed for seed in self._own.seeds if seed.agent_id != self._me and seed.addr not in own_addresses]
+        return not all(self.has_left(self._found_seeds.get(seed.addr, seed.agent_id)) for seed in others)
 
     @property
     def looks_for_peers(self) -> bool:
@@ -222,7 +223,13 @@ class Discovery:
         except BadFrame:
             return []
         assert isinstance(hello, Hello)
-        return self._merge(now, peer, [hello.record]) if hello.record.agent == peer else []
+        if hello.record.agent != peer:
+            return []
+        out = self._merge(now, peer, [hello.record])
+        if self.has_left(peer) and not hello.record.left and self._stays_outdated(now, peer, hello.record):
+            self._route(peer, hello.record.address)
+            out.append(self._hello(peer, about=peer))
+        return out
 
     def on_frame(self, now: Instant, peer: AgentId, frame: Hello | Known | Peers) -> Changes:
         """Process a frame that the validator has passed."""
@@ -236,25 +243,25 @@ class Discovery:
             return [outbox.send(peer, Peers(outbox.session, outbox.next(peer), records, silent_ms))] if records else []
         out = self._merge(now, peer, [frame.record])
         if peer in self.routes:
-            self._route(peer, self._address_of(now, peer, frame.record))
+            record = frame.record if self._stays_outdated(now, peer, frame.record) else self.table.records[peer]
+            self._route(peer, record.address)
             if frame.table_digest == self.table.digest():
                 self._same_table.add(peer)
             else:
                 self._differing[peer] = None
         return out
 
-    def _address_of(self, now: Instant, peer: AgentId, greeted_with: PeerRecord) -> str:
-        """Where to dial a peer that has sent a hello.  That is the address in its newest record, with one exception.
+    def _stays_outdated(self, now: Instant, peer: AgentId, greeted_with: PeerRecord) -> bool:
+        """Whether a peer keeps greeting with a record that is older than the table's.
 
-        A copy of the peer's data folder may have signed that record, and have stopped since.  The peer itself then
-        keeps greeting with an older one.  Once it is dialled, it learns of the copy's record and signs a newer one.
+        A copy of its data folder may have signed the newer record, or the peer has lost its disk and its clock has gone
+        back.  It must then be dialled at the address that it names, and learn of that record, so that it signs a newer.
         """
-        newest = self.table.records[peer]
-        if greeted_with.agent != peer or greeted_with.version >= newest.version:
+        if greeted_with.agent != peer or greeted_with.version >= self.table.records[peer].version:
             self._outdated_since.pop(peer, None)
-            return newest.address
+            return False
         since = self._outdated_since.setdefault(peer, now.monotonic)
-        return greeted_with.address if now.monotonic - since > self._config.peer_timeout_ns else newest.address
+        return now.monotonic - since > self._config.peer_timeout_ns
 
     def _merge(
         self, now: Instant, source: AgentId, records: Iterable[PeerRecord], silent_ms: Sequence[int] = ()
@@ -386,10 +393,11 @@ class Discovery:
             self._turns.insert(int(self._random.random() * (len(self._turns) + 1)), peer)
         self.routes[peer] = address
 
-    def _hello(self, peer: AgentId) -> Send:
+    def _hello(self, peer: AgentId, *, about: AgentId | None = None) -> Send:
+        """A hello with the record of this node, or with that of `about`."""
         outbox = self._outbox
         digest = self.table.digest() + self._voters_tag
-        hello = Hello(outbox.session, outbox.next(peer, free=True), self.table.records[self._me], digest)
+        hello = Hello(outbox.session, outbox.next(peer, free=True), self.table.records[about or self._me], digest)
         return outbox.send(peer, hello, free=True)
 
 

@@ -11,7 +11,8 @@ A frame is one msgpack array.  Its first element names the kind:
     ["echo",  session, sequence, nonce, enrolled, standing]  the nonce, the incarnation of you that I have enrolled,
                                                              and my standing as a voter
     ["ask",   session, sequence, nonce]                      send me your frontier
-    ["frontier", session, sequence, nonce, ids, standing]    ids of commits whose past has all that I have accepted
+    ["frontier", session, sequence, nonce, ids, standing, is_settled]
+                                                             ids of commits whose past has all that I have accepted
     ["propose", session, sequence, commits]                  commits of my own: vote for them
     ["votes", session, sequence, votes]                      my votes for commits of yours
     ["certificates", session, sequence, certificates]        certificates that members have made
@@ -72,7 +73,7 @@ Voting = Literal["enrolling", "votes", "abstains"]
 
 
 class Standing(msgspec.Struct, array_like=True, forbid_unknown_fields=True, gc=False, frozen=True):
-    """What a voter says of itself.  `quorum/epoch_change.py` explains `has_begun` and `former_roster`.
+    """What a voter says of itself.  `epoch_change` and `roster_history` in quorum/ explain the fields.
 
     A roster is named by a hash of its epoch and its voters.
     """
@@ -80,7 +81,10 @@ class Standing(msgspec.Struct, array_like=True, forbid_unknown_fields=True, gc=F
     roster: RosterTag
     voting: Voting
     has_begun: bool
-    former_roster: RosterTag | None
+    complete_in: Counter64 | None = None
+    former_epochs: tuple[Counter64, ...] = ()
+    was_plain: bool = False
+    is_copy: bool = False
 
 
 class Push(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="push", gc=False, frozen=True):
@@ -154,13 +158,17 @@ class Ask(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="ask"
 
 
 class Frontier(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="frontier", frozen=True):
-    """The sender's frontier: commits whose past, with themselves, is everything that the sender has accepted."""
+    """The sender's frontier: commits whose past, with themselves, is everything that the sender has accepted.
+
+    The sender is not settled while it is starting or leaving (`convergence`).
+    """
 
     session: Counter64
     sequence: Counter64
     nonce: bytes
     ids: list[bytes]
     standing: Standing | None = None
+    is_settled: bool = True
 
 
 class Propose(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="propose", frozen=True):
@@ -188,7 +196,10 @@ class Certificates(msgspec.Struct, array_like=True, forbid_unknown_fields=True, 
 
 
 class Hello(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="hello", gc=False, frozen=True):
-    """The sender's own peer record, and a hash of its peer table.  It is the only frame that a newcomer may send."""
+    """The sender's own peer record, and a hash of its peer table.  It is the only frame that a newcomer may send.
+
+    A receiver that has left, and does not know it, gets its own record instead.
+    """
 
     session: Counter64
     sequence: Counter64
@@ -236,9 +247,6 @@ _decode = msgspec.msgpack.Decoder(Frame).decode
 
 def encode_frame(frame: Frame) -> bytes:
     """The frame's bytes.  Equal frames have equal bytes."""
-    if isinstance(frame, (Echo, Frontier)) and frame.standing is None:
-        # The field is left out, so stored plans without a roster keep their trace hashes.
-        return _encode((FRAME_NAMES[type(frame)], *msgspec.structs.astuple(frame)[:-1]))
     return _encode(frame)
 
 

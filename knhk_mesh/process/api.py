@@ -222,9 +222,8 @@ async def get_members(request: web.Request) -> web.Response:
 
 
 async def post_leave(request: web.Request) -> web.Response:
-    """Tell the peers that the node goes for good.  The process runs until SIGTERM."""
-    request.app[SERVER].check_running()
-    request.app[SERVER].leave()
+    """Hand the node's data over, and tell the peers that it goes for good.  The process runs until SIGTERM."""
+    await request.app[MESH].leave()
     return answer({})
 
 

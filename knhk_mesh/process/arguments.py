@@ -19,7 +19,7 @@ from knhk_mesh.errors import ConfigError
 from knhk_mesh.formats.certificates import Roster, sign_roster
 from knhk_mesh.formats.commits import network_id
 from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
-from knhk_mesh.process.keys import kept_seed, user_secret
+from knhk_mesh.process.keys import folder_id, kept_seed, user_secret
 from knhk_mesh.process.partition_log import LOGGER, node_name
 from knhk_mesh.process.secret import CHARACTERS_MIN, RECIPE, authority_of, looks_random
 from knhk_mesh.quorum.epoch_change import FIRST_EPOCH
@@ -92,6 +92,7 @@ def settings_of(
         fanout=fanout,
         region=region,
         gate_local_writes=gate_local_writes,
+        folder_id=folder_id(folder),
     )
     if secret is not None and not looks_random(secret):
         message = "%s: the secret looks weak, and guesses can be tried offline; make a random one with: %s"

@@ -38,6 +38,12 @@ def kept_seed(data: Path) -> bytes:
     return read_seed(path)
 
 
+def folder_id(data: Path) -> str:
+    """What tells this folder from a copy: no copy of the key's file has the same inode and time of change."""
+    status = (data / KEY_FILE).stat()
+    return f"{status.st_ino}:{status.st_ctime_ns}"
+
+
 def user_secret() -> str:
     """The secret of all nodes of this user that are given none.  The first call makes it.  Raises ConfigError."""
     path = _state_folder() / USER_SECRET_FILE

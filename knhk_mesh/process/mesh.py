@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Awaitable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from os import PathLike
 from pathlib import Path
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, get_args
 
 import msgspec
 
-from knhk_mesh.errors import InvalidRequest, NotRunning, OutcomeUnknown, Overloaded
+from knhk_mesh.errors import InvalidRequest, NotRunning, OutcomeUnknown
 from knhk_mesh.identity import Signer
 from knhk_mesh.partition import PartitionState, PartitionStatus
 from knhk_mesh.peer_registry.selection import REPUTATION_MAX
@@ -188,7 +188,8 @@ class Mesh:
 
         The first two steps take at most 5 s.  A cancellation takes effect only after the stop.
 
-        If the node has ended by itself, this raises the cause, such as a StorageError.
+        If the node has ended by itself, this raises the cause, such as a StorageError.  It also raises the failure of a
+        `leave` that was not awaited.
         """
         if self._starting is None:
             return
@@ -208,20 +209,24 @@ class Mesh:
             self._server = self._exporter = self._starting = self._stopping = None
         if server is not None:
             server.finished.result()
+            if server.departure is not None:
+                server.departure.raise_unreported()
 
-    def leave(self) -> None:
-        """Refuse writes, and tell the peers to forget this node once they have its earlier writes, or after 5 s.
+    def leave(self) -> Awaitable[None]:
+        """Refuse writes, hand all data over, and then tell the peers to forget this node.  The next start joins again.
 
-        The next start joins the mesh again.
+        It begins at once.  Await the result: that raises NoPeers if no peer that stays has confirmed the data within
+        5 s.  The node is then still a member, and takes writes again.
         """
-        self._running().hand_over_and_leave()
+        return self._running().leave()
 
     # Objects
 
     async def write(self, name: str, type: str, action: str, value: Any = None, *, stable: bool = False) -> Written:
         """Change the object `name`.  Returns when the write is on this node's disk, or if `stable` on a quorum's.
 
-        Raises Refused if nothing was written, and OutcomeUnknown if the write may take effect.
+        A stable write sees all stable writes that have returned before.  Raises Refused if nothing was written, and
+        OutcomeUnknown if the write may take effect.
         """
         return await self.write_batch([(name, type, action, value)], stable=stable)
 
@@ -239,8 +244,7 @@ class Mesh:
 
     async def read_versioned(self, name: str, type: str, *, quorum: bool = False) -> Value:
         """Like `read`, with the ids of the newest commits that the value includes."""
-        if not isinstance(name, str) or not isinstance(type, str):
-            raise InvalidRequest("the name and the type of an object are strings")
+        _check_object(name, type)
         return await self._ask(Read(name, type, "quorum" if quorum else "local"), Value)
 
     async def watch(self, name: str, type: str) -> AsyncIterator[Any]:
@@ -248,14 +252,13 @@ class Mesh:
 
         A slow reader skips values, and always gets the newest.
         """
+        _check_object(name, type)
         server = self._running()
         last: bytes | None = None
         while not server.stopped:
-            changed = server.next_change()  # before the read, so that no change is missed
+            changed = server.watchers.next_change((type, name))  # before the read, so that no change is missed
             try:
                 value = await self.read(name, type)
-            except Overloaded:  # this answer has waited for the disk, so the loop does not spin
-                continue
             except NotRunning:
                 if server.stopped:
                     break
@@ -291,8 +294,8 @@ class Mesh:
         """Wait until this node has all that its live peers had when the call began.
 
         Returns the ids of the peers that it has skipped, because they were silent, or the address of a seed whose id it
-        does not know.  A node that knows of other members waits for at least one.  There is no time limit; use
-        `asyncio.timeout`.
+        does not know.  At least one peer must answer, and there is no time limit; use `asyncio.timeout`.  Raises
+        NoPeers after 3 s on a node without any seed or peer.
         """
         return _skipped(await self._ask(CatchUpWithPeers(), Converged))
 
@@ -300,8 +303,8 @@ class Mesh:
         """Wait until each live peer has on its disk all that this node had written when the call began.
 
         Returns the ids of the peers that it has skipped, because they were silent, or the address of a seed whose id it
-        does not know.  A node that knows of other members waits for at least one.  There is no time limit; use
-        `asyncio.timeout`.
+        does not know.  At least one peer must answer, and there is no time limit; use `asyncio.timeout`.  Raises
+        NoPeers after 3 s on a node without any seed or peer.
         """
         return _skipped(await self._ask(HandOver(), Converged))
 
@@ -343,12 +346,17 @@ class Mesh:
         if state not in get_args(PartitionState):
             raise InvalidRequest(f"state: is one of {', '.join(get_args(PartitionState))}, not {state!r}")
         while self.partition().state != state:
-            await self._running().next_change().wait()
+            await self._running().watchers.next_change("state").wait()
 
 
 def _skipped(converged: Converged) -> list[str]:
     """A silent seed may be one of the skipped peers under another name, so it is named only if there are none."""
     return [peer.hex() for peer in converged.skipped] or list(converged.silent_seeds)
+
+
+def _check_object(name: object, type: object) -> None:
+    if not isinstance(name, str) or not isinstance(type, str):
+        raise InvalidRequest("the name and the type of an object are strings")
 
 
 def _operation(number: int, given: object) -> ClientOperation:

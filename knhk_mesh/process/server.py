@@ -20,15 +20,16 @@ from knhk_mesh.effects import Effect, Event, Instant, Persist, Reply, Send, SetT
 from knhk_mesh.errors import CheckpointDamaged, NotRunning, StorageError
 from knhk_mesh.formats.frames import is_pull
 from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
-from knhk_mesh.node import HAS_LEFT, Node
+from knhk_mesh.node import Node
 from knhk_mesh.process.admission_log import AdmissionLog
 from knhk_mesh.process.clock import Clock
 from knhk_mesh.process.events import EVENTS_MAX, EventLog
-from knhk_mesh.process.hand_over import LastWrites
+from knhk_mesh.process.hand_over import Departure, LastWrites
 from knhk_mesh.process.journal import JournalWriter
 from knhk_mesh.process.loading import Loaded, load_node
 from knhk_mesh.process.partition_log import LOGGER, PartitionLog, node_name
 from knhk_mesh.process.voter_log import log_voters
+from knhk_mesh.process.watchers import Watchers
 from knhk_mesh.requests import Command, Indefinite, Refusal, Result, Status, StatusReport, Wait, Write
 from knhk_mesh.settings import Settings
 from knhk_mesh.telemetry.readings import Reader, Readings
@@ -61,8 +62,6 @@ BACKLOG_BYTES_MAX = 128 * 1024
 
 Otherwise probes would wait for seconds behind the commits for a peer that catches up, and look like a partition.
 """
-CHANGES = ("committed", "accepted", "state")
-"""The events after which an object or the partition detector may show something new."""
 
 
 class NodeServer:
@@ -97,7 +96,7 @@ class NodeServer:
         self._reader = Reader(self.node, self._tally, disk_use=self._disk_use)
         self._calls: Calls = self.node if wrap is None else wrap(self.node, signer, random)
         self._partition_log = PartitionLog(signer.agent_id, settings.config)
-        self._changed = asyncio.Event()
+        self.watchers = Watchers(self.node.replica.log)
         self._journal_ended = asyncio.Event()
         self._journal = JournalWriter(
             storage,
@@ -108,7 +107,7 @@ class NodeServer:
         self._timers: dict[str, Timer] = {}
         self._requests: dict[int, asyncio.Future[Result | None]] = {}  # None: the node ended without an answer
         self._waits: set[int] = set()  # the requests without a time limit, for which a stop does not wait
-        self._leaving: asyncio.Task[None] | None = None
+        self.departure: Departure | None = None
         self._last_writes = LastWrites(node=self.node, finished=self.finished, links=self.links, submit=self.submit)
         self._is_started = False
         self._next_request = 0
@@ -173,18 +172,10 @@ class NodeServer:
     def _why_ended(self) -> str:
         return "this node has stopped" if self.stopped else f"this node has ended: {self.finished.exception()}"
 
-    def next_change(self) -> asyncio.Event:
-        """An event that is set when an object or the partition state may have changed, or when the node ends."""
-        if self._changed.is_set():
-            self._changed = asyncio.Event()
-        return self._changed
-
     async def submit(self, what: Command) -> Result:
         """Pass a request to the node, and wait for its answer.  While draining, writes are refused."""
         if self.draining and isinstance(what, Write):
             return Refusal("this node is shutting down", NotRunning)
-        if self._leaving is not None and isinstance(what, Write):
-            return Refusal(HAS_LEFT)
         if self.finished.done():
             return Refusal(self._why_ended(), NotRunning)
         number = self._next_request
@@ -199,8 +190,8 @@ class NodeServer:
             result: Result | None = await answer
         finally:
             self._requests.pop(number, None)
-            if number in self._waits:
-                self._waits.remove(number)
+            self._waits.discard(number)
+            if answer.cancelled():
                 self._call(self.node.abandon, number)
         if result is not None:
             return result
@@ -208,25 +199,12 @@ class NodeServer:
             return Indefinite(f"{self._why_ended()}; the write may or may not be on its disk")
         return Refusal(self._why_ended(), NotRunning)
 
-    def leave(self) -> None:
-        """Tell the peers that this node goes for good."""
-        self._call(self.node.leave)
-
-    def hand_over_and_leave(self) -> None:
-        """Refuse writes from now on, and leave when the peers have the earlier ones.
-
-        The other order would lose them, because the peers do not listen to a node that has left.
-        """
-        if self._leaving is not None:
-            return
-        if self._last_writes.are_pending():
-            self._leaving = asyncio.create_task(self._hand_over_and_leave())
-        else:
-            self.leave()
-
-    async def _hand_over_and_leave(self) -> None:
-        await self._last_writes.hand_over(within_s=DRAIN_S)
-        self.leave()
+    def leave(self) -> Departure:
+        """Begin to leave, unless the node is leaving or has left."""
+        if self.departure is None or not self.node.is_leaving:
+            announce = partial(self._call, self.node.leave)
+            self.departure = Departure(self.node, self.submit, announce, within_s=DRAIN_S)
+        return self.departure
 
     def links(self) -> list[LinkReport]:
         """The state of the transport's connection to each peer."""
@@ -268,9 +246,9 @@ class NodeServer:
         ]
         if waiting:
             await asyncio.wait(waiting, timeout=DRAIN_S)
-        if self._leaving is not None:
-            await self._leaving
-        elif self._is_started:
+        if self.departure is not None:
+            await asyncio.wait([self.departure.task])
+        if self._is_started:
             await self._last_writes.hand_over(within_s=give_up - self._loop.time())
 
     def _cancel_timers(self) -> None:
@@ -362,7 +340,7 @@ class NodeServer:
         else:
             self.finished.set_exception(error)
             LOGGER.error("%s: has ended: %s", node_name(self.node.agent_id), error, exc_info=error)
-        self._changed.set()
+        self.watchers.wake_all()
         for answer in self._requests.values():
             if not answer.done():
                 answer.set_result(None)
@@ -393,8 +371,7 @@ class NodeServer:
         if event.name == "state":
             self._partition_log.changed(event.data, now.monotonic)
         log_voters(self.node, event)
-        if event.name in CHANGES:
-            self._changed.set()
+        self.watchers.follow(event)
 
     def _set_timer(self, effect: SetTimer) -> None:
         former = self._timers.pop(effect.timer, None)

@@ -1,6 +1,7 @@
 """Votes and certificates of one member: which commits it votes for, and how its stable writes get certificates.
 
     author                                    each other member
+    catches up with a quorum (`catch_up`)
     commit, own vote: durable
     propose(commit) ------------------------> merges it; if its past is missing: pull(wants), deltas
                                               commit, past and vote: durable

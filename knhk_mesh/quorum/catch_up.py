@@ -10,7 +10,12 @@ accepted.  The round is complete with q members, including this node.
 
 Everything that was certified before the round is durable on q members.  Two sets of q members share more than f, so
 they share a correct member, which has it.  After the round this node has it, too.  So a quorum read sees every stable
-write that was acknowledged before the read.  A recovering node needs such a round before it is healthy again.
+write that was acknowledged before the read.  So does a stable write, which makes its commit after such a round.  A
+recovering node needs a round, too, before it is healthy again.
+
+More than f members may lose their journals, and must not make up a quorum that has forgotten a write.  So the round
+also needs f + 1 members that *remember* their votes, unless all members have answered.  A member remembers if a quorum
+has enrolled its journal (`enrolment`), or if its journal is complete (`roster_history`).
 
 The answers of a running round may be older than a new request.  So a new request waits for the next round.  At most two
 rounds are needed, and any number of reads share them (the ReadIndex of Raft, Ongaro 2014, 6.4).
@@ -42,7 +47,8 @@ class Waiter(NamedTuple):
 class CatchUp:
     """Reconciles a node with a quorum: the node accepts everything that a quorum of members had accepted.
 
-    `accepted` says whether this node has accepted a commit.  Times are monotonic ns.  The caller sends the frames.
+    `accepted` says whether this node has accepted a commit, and `remembers` whether it remembers its votes.  Times are
+    monotonic ns.  The caller sends the frames.
     """
 
     def __init__(
@@ -53,15 +59,18 @@ class CatchUp:
         timeout_ns: int,
         accepted: Callable[[bytes], bool],
         random: RandomSource,
+        remembers: Callable[[], bool] = lambda: True,
     ) -> None:
         self._peers = tuple(peers)
         self._quorum_size = quorum_size
         self._timeout_ns = timeout_ns
         self._accepted = accepted
         self._random = random
+        self._remembers = remembers
         self._nonce: bytes | None = None  # nonce of the running round
         # member that has answered -> ids of its frontier that are not accepted here yet
         self._lacking: dict[AgentId, list[bytes]] = {}
+        self._forgetful: set[AgentId] = set()  # the members whose last answer says that they do not remember
         self.has_counted_outsiders = False
         """Whether a node of another roster has answered in this round.  The round then proves nothing."""
         self._served: list[Waiter] = []
@@ -84,6 +93,7 @@ class CatchUp:
             return False
         self._nonce = self._random.getrandbits(8 * PROBE_BYTES).to_bytes(PROBE_BYTES, "big")
         self._lacking.clear()
+        self._forgetful.clear()
         self.has_counted_outsiders = False
         self._served, self._next = self._next, []
         return True
@@ -95,10 +105,16 @@ class CatchUp:
         """
         if self._nonce is None:
             return []
-        return [(peer, self._nonce) for peer in self._peers if self._lacking.get(peer, True)]
+        return [(peer, self._nonce) for peer in self._peers if self._lacking.get(peer, True) or peer in self._forgetful]
 
     def answered(
-        self, peer: AgentId, nonce: bytes, frontier: Sequence[bytes], *, is_outsider: bool = False
+        self,
+        peer: AgentId,
+        nonce: bytes,
+        frontier: Sequence[bytes],
+        *,
+        remembers: bool = True,
+        is_outsider: bool = False,
     ) -> list[bytes]:
         """Store the frontier (newest accepted commits) that `peer` sent.  Returns the ids that this node must request.
 
@@ -107,7 +123,13 @@ class CatchUp:
         if nonce != self._nonce or peer not in self._peers:
             return []
         self.has_counted_outsiders |= is_outsider
-        self._lacking[peer] = [one for one in frontier if not self._accepted(one)]
+        if peer in self._forgetful and remembers:  # it has caught up since its first answer
+            self._forgetful.remove(peer)
+            del self._lacking[peer]
+        elif not remembers:
+            self._forgetful.add(peer)
+        # The first frontier is enough.  While clients write on, this node might never have the newest.
+        self._lacking[peer] = [one for one in self._lacking.get(peer, frontier) if not self._accepted(one)]
         return self._lacking[peer]
 
     def settle(self, now: int) -> tuple[bool, Changes]:
@@ -121,21 +143,31 @@ class CatchUp:
         for lacking in self._lacking.values():
             if lacking:
                 lacking[:] = [one for one in lacking if not self._accepted(one)]
-        if 1 + sum(not lacking for lacking in self._lacking.values()) < self._quorum_size:
+        if not self._is_complete():
             return False, []
         self._nonce = None
         served, self._served = self._served, []
         effects = [effect for one in served for effect in one.done(True, now)]
         return self._start(), effects
 
-    def expire(self, now: int) -> tuple[bool, Changes]:
-        """Give up requests that have waited too long for a reconciliation.
+    def _is_complete(self) -> bool:
+        reached = {peer for peer, lacking in self._lacking.items() if not lacking}
+        if 1 + len(reached) < self._quorum_size:
+            return False
+        if self._quorum_size == 1 or len(reached) == len(self._peers) or self.has_counted_outsiders:
+            return True
+        remembering = len(reached - self._forgetful) + int(self._remembers())
+        return remembering > len(self._peers) + 1 - self._quorum_size
+
+    def expire(self, now: int, *, everything: bool = False) -> tuple[bool, Changes]:
+        """Give up the requests that have waited too long for a reconciliation, or else `everything`.
 
         Returns whether the next reconciliation begins, and the effects of the requests that were given up.
         """
-        late = [one for one in (*self._served, *self._next) if now - one.since > self._timeout_ns]
-        self._next = [one for one in self._next if now - one.since <= self._timeout_ns]
-        self._served = [one for one in self._served if now - one.since <= self._timeout_ns]
+        oldest = now + 1 if everything else now - self._timeout_ns
+        late = [one for one in (*self._served, *self._next) if one.since < oldest]
+        self._next = [one for one in self._next if one.since >= oldest]
+        self._served = [one for one in self._served if one.since >= oldest]
         effects = [effect for one in late for effect in one.done(False, now)]
         if self._nonce is not None and not self._served:
             self._nonce = None

@@ -4,15 +4,26 @@ Until a voter *has begun* the epoch, it casts no vote, counts for no quorum, and
 voters for their frontiers.  It begins when it has accepted the frontiers of
 
     * one voter that has begun, or
-    * f + 1 voters of its former epoch that have restarted with a complete journal (`roster_history`), itself included,
-      or
-    * all voters, if none of them has a former epoch.  Then the mesh is new.
+    * enough witnesses of each of its former rosters (`roster_history`), or
+    * all voters, if none of them has ever had a complete journal, and they may begin anew.
 
-Why no stable write is lost: f + 1 former voters share a member with each former quorum.  So they have all its stable
-writes between them, and without them the former epoch can certify no more.  So each voter that has begun has them all.
+A *witness* of a roster is a member that has restarted in the new epoch, and whose journal has been complete and is no
+copy, so it has all that it has voted for.  f + 1 witnesses share a member with each quorum.  So they have all stable
+writes of that epoch between them, and without them the epoch can certify no more.
 
-Known limit: the voters are believed here.  Let all voters catch up before the change if one may be Byzantine, or was
-restored from an older copy.
+A voter may also have missed a whole epoch, and cannot tell that from a number that the operator has left out.  The
+missed epoch would have needed f + 1 witnesses of the roster before it.  So where a number is missing, the voter needs
+n - f witnesses that have not run in any epoch that it has missed.  Otherwise it waits for a voter that has begun.
+
+All members of a roster are enough, witnesses or not, because no other node can know more about its epoch.  They rule
+out a missed epoch only if their journals reach back to that roster.
+
+Voters without a past may be new, or may have lost it.  So they *begin anew* only in two cases.  If all have run as
+plain nodes first, the operator has given up the former voters.  And if they include 2f + 1 members of each roster since
+the first epoch, those epochs were failed attempts: f + 1 of these members have their journals, and so all there is.
+
+Known limit: the voters are believed here.  Let all voters catch up before the change if one may be Byzantine, or if its
+whole disk was rolled back, which leaves no trace in the files.
 """
 
 from __future__ import annotations
@@ -21,9 +32,9 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from knhk_mesh.formats.certificates import Roster
-from knhk_mesh.formats.frames import Frontier, Standing
+from knhk_mesh.formats.frames import Frontier, Standing, Voting
 from knhk_mesh.identity import AgentId
-from knhk_mesh.quorum.roster_history import StoredRoster, roster_tag, short_ids
+from knhk_mesh.quorum.roster_history import RosterHistory, StoredRoster, roster_tag, short_ids
 
 FIRST_EPOCH = 1
 
@@ -33,24 +44,38 @@ class _Answer(NamedTuple):
     frontier: list[bytes]
 
 
+class _Shortfall(NamedTuple):
+    """A former roster with too few witnesses."""
+
+    roster: StoredRoster
+    needed: int
+    witnesses: set[AgentId]
+
+
 class EpochChange:
-    """Whether the voter `me` has begun the epoch of `roster`.  `former` is its last roster with a complete journal.
+    """Whether the voter `me` has begun the epoch of `roster`.  `history` has its former rosters.
 
     `accepted` says whether this node has accepted a commit.
     """
 
-    def __init__(
-        self, roster: Roster, me: AgentId, former: StoredRoster | None, accepted: Callable[[bytes], bool]
-    ) -> None:
+    def __init__(self, roster: Roster, me: AgentId, history: RosterHistory, accepted: Callable[[bytes], bool]) -> None:
         self._roster = roster
         self._me = me
-        self._former = former
+        self._history = history
+        self._former = [stored for stored in history.former if stored.epoch < roster.epoch]
         self._accepted = accepted
         self._answers: dict[AgentId, _Answer] = {}
         self.tag = roster_tag(roster)
-        self.former_tag = None if former is None else roster_tag(former)
-        self.has_begun = roster.epoch <= FIRST_EPOCH if former is None else former.epoch == roster.epoch
+        self._former_epochs = tuple(stored.epoch for stored in self._former)
+        is_first = self._history.complete_in is None and roster.epoch <= FIRST_EPOCH
+        self.has_begun = is_first or self._history.complete_in == roster.epoch
         self.settle()
+
+    def standing(self, voting: Voting) -> Standing:
+        """What this voter says of itself."""
+        history = self._history
+        past = history.complete_in, self._former_epochs, history.was_plain, history.is_copy
+        return Standing(self.tag, voting, self.has_begun, *past)
 
     def answered(self, peer: AgentId, frame: Frontier) -> list[bytes]:
         """Store the frontier of another voter.  Returns the ids that this node must request."""
@@ -69,22 +94,36 @@ class EpochChange:
         reached = self._reached()
         if any(standing.has_begun for standing in reached.values()):
             self.has_begun = True
-        elif self._former is not None:
-            self.has_begun = len(self._witnesses(self._former)) >= self._former.witnesses
+        elif self._history.complete_in is not None:
+            self.has_begun = self._shortfall() is None
         else:
-            without_past = [peer for peer, standing in reached.items() if standing.former_roster is None]
-            self.has_begun = 1 + len(without_past) == len(self._roster.members)
+            self.has_begun = self._may_begin_anew(list(reached.values()))
+
+    def _may_begin_anew(self, others: list[Standing]) -> bool:
+        voters = set(self._roster.members)
+        if 1 + len(others) < len(voters) or any(other.complete_in is not None for other in others):
+            return False
+        if self._history.was_plain and all(other.was_plain for other in others):
+            return True
+        has_run_from_the_first = bool(self._former) and self._former[0].epoch <= FIRST_EPOCH
+        keeps_enough = all(len(voters.intersection(former.members)) > 2 * former.faulty for former in self._former)
+        return has_run_from_the_first and keeps_enough
 
     def obstacle(self) -> str:
         """What this voter waits for, in words."""
-        epoch, former = self._roster.epoch, self._former
-        if former is None:
-            return f"epoch {epoch} has not begun: this voter is new, and waits for the data of the former voters"
-        witnesses = self._witnesses(former)
-        others = [voter for voter in former.members if voter not in witnesses and voter in self._roster.members]
+        waits = f"epoch {self._roster.epoch} has not begun"
+        shortfall = None if self._history.complete_in is None else self._shortfall()
+        if shortfall is None:
+            return f"{waits}: this voter is new, and waits for the former voters; a new mesh starts with epoch 1"
+        former, needed, witnesses = shortfall
+        if needed > former.witnesses:
+            waits += (
+                f": this voter has not run in epoch {former.epoch + 1}, and waits for voters that have; if none has"
+            )
+        lacking = [voter for voter in former.members if voter not in witnesses]
         return (
-            f"epoch {epoch} has not begun: it needs the journals of {former.witnesses} voters of epoch {former.epoch}, "
-            f"and has {len(witnesses)}; start more of them with the new epoch ({short_ids(others)})"
+            f"{waits}: it needs the journals of {needed} voters of epoch {former.epoch}, and has {len(witnesses)}; "
+            f"start more of them ({short_ids(lacking)}) in this epoch, or make them voters of the next"
         )
 
     def _reached(self) -> dict[AgentId, Standing]:
@@ -92,7 +131,27 @@ class EpochChange:
         answers = self._answers.items()
         return {peer: answer.standing for peer, answer in answers if all(map(self._accepted, answer.frontier))}
 
-    def _witnesses(self, former: StoredRoster) -> set[AgentId]:
-        reached = self._reached().items()
-        peers = {peer for peer, standing in reached if standing.former_roster == self.former_tag}
-        return {self._me, *peers} & set(former.members)
+    def _shortfall(self) -> _Shortfall | None:
+        """The first former roster that lacks witnesses, if any."""
+        known = {*self._former_epochs, self._roster.epoch}
+        standings = {peer: other for peer, other in self._reached().items() if not self._has_missed_epoch_of(other)}
+        standings[self._me] = self.standing("enrolling")
+        for former in self._former:
+            present = standings.keys() & set(former.members)
+            witnesses = {peer for peer in present if _is_witness(standings[peer])}
+            needed = former.witnesses
+            if former.epoch + 1 not in known:
+                needed = former.quorum_size
+                present = witnesses | {peer for peer in present if former.epoch in standings[peer].former_epochs}
+            if len(witnesses) < needed and len(present) < len(former.members):
+                return _Shortfall(former, needed, witnesses)
+        return None
+
+    def _has_missed_epoch_of(self, other: Standing) -> bool:
+        """Whether the other voter has run in an epoch that this one has missed."""
+        since = self._former_epochs[0]
+        return any(epoch > since and epoch not in self._former_epochs for epoch in other.former_epochs)
+
+
+def _is_witness(standing: Standing) -> bool:
+    return standing.complete_in is not None and not standing.is_copy

@@ -68,7 +68,8 @@ class Member:
 
     `measured` is called for every measured round trip.  `round_trip` returns the mean round trip to a peer in ns.
     `identity_durable` says whether this node's incarnation and its enrolments are on disk.  Its argument is the list of
-    new records that are not in the journal yet.  `sample` probes the peers that the detector does not probe.
+    new records that are not in the journal yet.  `is_settled` takes the time, and fills that field of a frontier.
+    `sample` probes the peers that the detector does not probe.
     """
 
     def __init__(
@@ -84,6 +85,7 @@ class Member:
         measured: RoundTrip,
         round_trip: Callable[[AgentId], int],
         identity_durable: Callable[[Sequence[Record]], bool],
+        is_settled: Callable[[int], bool],
         verify: Verify = verify,
         sample: ProbeSample | None = None,
     ) -> None:
@@ -98,6 +100,7 @@ class Member:
         self._outbox = outbox
         self._measured = measured
         self._identity_durable = identity_durable
+        self._is_settled = is_settled
         self._requests: dict[
             bytes, tuple[int, Written]
         ] = {}  # commit -> the request, and its answer after the certification
@@ -122,6 +125,7 @@ class Member:
             timeout_ns=config.stable_timeout_ns,
             accepted=replica.log.accepted.__contains__,
             random=random,
+            remembers=lambda: self._remembers(self._standing()),
         )
         self.enrolment = Enrolment(
             epoch=roster.epoch if roster is not None else 0,
@@ -136,7 +140,7 @@ class Member:
         self._report_obstacle_at: int | None = None
         if roster is not None:
             self.others = OtherVoters(roster)
-            self._rosters = RosterHistory(roster, self._me)
+            self._rosters = RosterHistory(roster, self._me, config.folder_id)
             self.ballots = Ballots(roster, verify=verify, store=replica.log.store)
             self.voter = Voter(roster, signer, replica.log, self.enrolment)
         self._recovering = False
@@ -159,10 +163,8 @@ class Member:
             if record.kind == "enrolled":
                 self.enrolment.recover(record.data)
         if self._rosters is not None and (roster := self._config.roster) is not None:
-            self._rosters.recover(records)
-            self._change = EpochChange(
-                roster, self._me, self._rosters.complete, self._replica.log.accepted.__contains__
-            )
+            self._rosters.recover(records, has_run=self._replica.incarnation is not None)
+            self._change = EpochChange(roster, self._me, self._rosters, self._replica.log.accepted.__contains__)
 
     def start(self, now: Instant, *, knows_peers: bool = False) -> list[Record]:
         """Start the partition detector, and return the record of a new roster.  `on_timer` sends the first probes."""
@@ -199,7 +201,14 @@ class Member:
             voting = "abstains"
         elif self.enrolment.may_vote and change.has_begun:
             voting = "votes"
-        return Standing(change.tag, voting, change.has_begun, change.former_tag)
+        return change.standing(voting)
+
+    def _remembers(self, standing: Standing | None) -> bool:
+        """Whether the journal of this voter is known to have all that it has voted for in this epoch."""
+        roster = self._config.roster
+        if standing is None or roster is None:
+            return True
+        return standing.voting == "votes" or standing.complete_in == roster.epoch
 
     @property
     def _open_change(self) -> EpochChange | None:
@@ -237,24 +246,25 @@ class Member:
         """Whether this node refuses writes of this level while it is cut off from a quorum or recovers from that."""
         return level == "stable" or self._config.gate_local_writes
 
-    def certify(self, now: Instant, request: int, commit: Commit, written: Written) -> Changes:
+    def certify(self, since: int, request: int, commit: Commit, written: Written) -> Changes:
         """Start to collect votes for `commit`.  The votes of a quorum are its certificate.
 
         When the certificate is complete, `request` is answered with `written` and the certificate.  If that takes too
-        long, the answer is `Indefinite`.
+        long `since` the request came, the answer is `Indefinite`.
         """
         assert self.ballots is not None and self.voter is not None
         self._requests[commit.id] = (request, written)
         own, records = self.voter.vote(commit)
-        complete, out = self.ballots.begin(now.monotonic, commit, own, self._me)
+        complete, out = self.ballots.begin(since, commit, own, self._me)
         if complete:
             return [*records, *out, *self._certified(complete)]
         return [*records, *(frame for peer in self._config.peers for frame in self._propose(peer.agent_id, [commit]))]
 
-    def after_quorum(self, now: Instant, request: int, answer: Callable[[], Result]) -> Changes:
-        """Serve a quorum read: first accept all that a quorum had accepted, then answer `request` with `answer()`.
+    def after_quorum(self, now: Instant, request: int, serve: Callable[[int], Changes]) -> Changes:
+        """Accept all that a quorum had accepted, and then call `serve` with the time.
 
-        The request is refused if that is not possible in time.
+        So a quorum read or a stable write sees the stable writes before it.  `request` is refused if that is not
+        possible in time.
         """
         if self.voter is None:
             why = "a quorum read needs a roster of voters, and this node has no roster"
@@ -264,15 +274,15 @@ class Member:
         if self.detector.state == "partitioned":
             return [Reply(request, Refusal("cut off: this node is partitioned", NoQuorum))]
         if len(self.catch_up) >= self._config.requests_waiting_max:
-            return [Reply(request, Refusal("overloaded: too many reads wait for a quorum", Overloaded))]
+            return [Reply(request, Refusal("overloaded: too many requests wait for a quorum", Overloaded))]
 
-        def done(complete: bool, _: int) -> list[Reply]:
+        def done(complete: bool, later: int) -> Changes:
             if not complete:
                 return [Reply(request, Refusal("cut off: no quorum of members answered in time", NoQuorum))]
             if self.catch_up.has_counted_outsiders:
                 why = "too few voters have this node's list of voters and its epoch; give each voter the same"
                 return [Reply(request, Refusal(why, VotersDiffer))]
-            return [Reply(request, answer())]
+            return serve(later)
 
         begins = self.catch_up.begin(now.monotonic, done)
         return [*(self._ask() if begins else ()), *self._settle(now)]
@@ -296,7 +306,7 @@ class Member:
             out += self._give_up("partitioned: this node can no longer reach a quorum")
         elif self.detector.state == "recovering" and may_recover:
             self._recover_with_quorum(monotonic)
-        begins, late = self.catch_up.expire(monotonic)
+        begins, late = self.catch_up.expire(monotonic, everything=self.detector.state == "partitioned")
         out += late
         if (begins or len(self.catch_up)) and not stalled:
             out += self._ask()
@@ -401,7 +411,9 @@ class Member:
             return self.catch_up.answered(peer, frame.nonce, frame.ids)
         if self._has_this_roster(frame.standing):
             assert frame.standing is not None
-            return self.catch_up.answered(peer, frame.nonce, frame.ids) if frame.standing.has_begun else []
+            if not frame.standing.has_begun:
+                return []
+            return self.catch_up.answered(peer, frame.nonce, frame.ids, remembers=self._remembers(frame.standing))
         status = self.detector.status(now.monotonic)
         if status.reachable - len(self.others.not_voting) >= status.required:
             return []
@@ -458,7 +470,8 @@ class Member:
             _, gathered = self._replica.write(now)  # a commit without operations joins the heads
         outbox = self._outbox
         ids = list(self._replica.log.frontier)[:FRONTIER_MAX]
-        frontier = Frontier(outbox.session, outbox.next(peer), nonce, ids, self._standing())
+        is_settled = self._is_settled(now.monotonic)
+        frontier = Frontier(outbox.session, outbox.next(peer), nonce, ids, self._standing(), is_settled)
         return [*gathered, outbox.send(peer, frontier)]
 
     def _settle(self, now: Instant) -> Changes:

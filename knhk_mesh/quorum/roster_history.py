@@ -6,6 +6,9 @@ stable writes into the next epoch.
 
 A voter writes a record when it first starts in an epoch, and another when it is first healthy in it.  From then on its
 journal is *complete*: it has each stable write that counts on this voter, also if an earlier journal was lost.
+
+That does not hold for a journal that was restored from a backup.  So the second record names the data folder, and a
+voter in another folder is a *copy* until it has been healthy there.
 """
 
 from __future__ import annotations
@@ -28,17 +31,26 @@ KIND = "roster"
 
 
 class StoredRoster(msgspec.Struct, frozen=True, array_like=True):
-    """The voters of one epoch, as a journal has them."""
+    """The voters of one epoch, as a journal has them.
+
+    `was_plain` is set in a journal's first roster if the node has run without voters before.
+    """
 
     epoch: int
     faulty: int
     members: tuple[AgentId, ...]
     is_complete: bool
+    was_plain: bool = False
+    folder: str = ""
 
     @property
     def witnesses(self) -> int:
         """So many of these voters share a member with each quorum, and so have all stable writes between them."""
         return self.faulty + 1
+
+    @property
+    def quorum_size(self) -> int:
+        return len(self.members) - self.faulty
 
 
 def roster_tag(roster: Roster | StoredRoster) -> bytes:
@@ -48,20 +60,38 @@ def roster_tag(roster: Roster | StoredRoster) -> bytes:
 
 
 class RosterHistory:
-    """The rosters of the voter `me`, which now has `roster`.  `complete` is the last one with a complete journal."""
+    """The rosters of the voter `me`, which now has `roster`, and the `NodeConfig.folder_id` in `folder`.
 
-    def __init__(self, roster: Roster, me: AgentId) -> None:
+    `former` has the last roster with a complete journal, if any, and each one that the voter has started with since.
+    """
+
+    def __init__(self, roster: Roster, me: AgentId, folder: str) -> None:
+        self._folder = folder
         self._roster = roster
         self._me = me
         self._present = StoredRoster(roster.epoch, roster.faulty, roster.members, is_complete=False)
         self._last: StoredRoster | None = None
         self.was_stored = False
-        self.complete: StoredRoster | None = None
+        self.former: list[StoredRoster] = []
 
-    def recover(self, records: Sequence[Record]) -> None:
+    @property
+    def complete_in(self) -> int | None:
+        """The last epoch in which the journal has been complete."""
+        return self.former[0].epoch if self.former and self.former[0].is_complete else None
+
+    @property
+    def is_copy(self) -> bool:
+        return bool(self.former) and self.former[0].folder not in ("", self._folder)
+
+    @property
+    def was_plain(self) -> bool:
+        """Whether this node has run without voters first, and has not been a healthy voter since."""
+        return (self.former[0] if self.former else self._present).was_plain
+
+    def recover(self, records: Sequence[Record], *, has_run: bool) -> None:
         """Load the rosters.  Raises RosterRefused if the present one may not follow them, and ConfigError for damage.
 
-        The enrolments and certificates among `records` must have been checked.
+        The enrolments and certificates among `records` must have been checked.  `has_run` is false for a new journal.
         """
         without_roster = list(takewhile(lambda record: record.kind != KIND, records))
         stored = [_decode(record.data) for record in records if record.kind == KIND]
@@ -69,12 +99,16 @@ class RosterHistory:
         for one in stored if guessed is None else [guessed, *stored]:
             self._last = one
             if one.is_complete:
-                self.complete = one
+                self.former = [one]
+            else:
+                self.former.append(one)
         if self._last is not None:
             self.was_stored = True
             self._check_after(self._last)
-        if self.complete is not None and self.complete.epoch + 1 == self._roster.epoch:
-            self._check_witnesses(self.complete)
+        else:
+            self._present = msgspec.structs.replace(self._present, was_plain=has_run)
+        if self.complete_in is not None and self.former[-1].epoch + 1 == self._roster.epoch:
+            self._check_witnesses(self.former[-1])
 
     def started(self) -> list[Record]:
         """The record of the present roster, unless the journal has it."""
@@ -84,11 +118,11 @@ class RosterHistory:
         return [_record(self._present)]
 
     def caught_up(self) -> list[Record]:
-        """Call this when the voter has caught up with a quorum.  Returns a record the first time in an epoch."""
-        if self.complete is not None and self.complete.epoch == self._roster.epoch:
+        """Call this when the voter has caught up with a quorum.  Returns a record once for each epoch and folder."""
+        if self.complete_in == self._roster.epoch and self.former[0].folder == self._folder:
             return []
-        self.complete = msgspec.structs.replace(self._present, is_complete=True)
-        return [_record(self.complete)]
+        self.former = [msgspec.structs.replace(self._present, is_complete=True, was_plain=False, folder=self._folder)]
+        return [_record(self.former[0])]
 
     def _check_after(self, last: StoredRoster) -> None:
         present = self._present

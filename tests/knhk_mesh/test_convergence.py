@@ -1,7 +1,9 @@
 """The waits of one node: until it has caught up with its peers, and until they have its writes."""
 
+import pytest
+
 from knhk_mesh.config import TIMEOUT_ROUNDS_MIN
-from knhk_mesh.errors import Overloaded
+from knhk_mesh.errors import NoPeers, Overloaded
 from knhk_mesh.formats.frames import Delta, Frontier, decode_frame
 from knhk_mesh.requests import CatchUpWithPeers, Converged, HandOver
 from tests.mesh_shell import Shell
@@ -115,10 +117,15 @@ def test_after_an_absence_the_first_peer_that_answers_is_not_enough():
     assert is_over(mesh) and mesh.read(0) == ["x"]
 
 
-def test_a_node_that_knows_no_peer_does_not_wait():
+@pytest.mark.parametrize("wait", [CatchUpWithPeers(), HandOver(), HandOver(to_leave=True)])
+def test_a_node_that_knows_no_peer_refuses_a_wait_after_the_peer_timeout(wait):
     mesh = Shell(1)
     mesh.add(0, "x")
-    assert mesh.submit(0, CatchUpWithPeers()) == mesh.submit(0, HandOver()) == Converged()
+    mesh.submit(0, wait, WAIT)
+    rounds(mesh, TIMEOUT_ROUNDS_MIN - 1)
+    assert not is_over(mesh)
+    rounds(mesh, 1)
+    assert mesh.replies[0][-1].result.error is NoPeers
 
 
 def test_waits_are_limited_share_their_frames_and_can_be_abandoned():

@@ -6,7 +6,7 @@ import pytest
 
 from knhk_mesh.formats.frames import Frontier, Votes
 from knhk_mesh.requests import Indefinite, Refusal, Written
-from tests.members import drop, garbled, isolate, mesh, opened, result, stable
+from tests.members import drop, garbled, isolate, mesh, opened, propose, result, stable
 from tests.mesh_shell import MS, Shell
 
 
@@ -47,18 +47,22 @@ def test_a_node_that_stood_still_takes_no_gated_write_though_no_timer_has_run(le
 def test_stable_writes_that_are_open_at_the_moment_of_a_partition_are_indefinite():
     shell = mesh()
     for request in (7, 8):
-        stable(shell, 0, request, request=request, lose=isolate(0))
+        propose(shell, 0, request, request)
+        shell.frames.clear()
+    stable(shell, 0, 9, request=9, lose=isolate(0))
     while shell.state(0) == "healthy":
         assert result(shell, 0, 7) is None
         shell.pulse(lose=isolate(0))
     assert {type(result(shell, 0, request)) for request in (7, 8)} == {Indefinite}
     assert shell.read(0) == [7, 8], "they are there, and may yet reach the others"
+    assert isinstance(result(shell, 0, 9), Refusal), "it had not caught up with a quorum, and so has no commit"
 
 
 def test_beyond_so_many_that_wait_for_a_certificate_one_more_is_refused_and_nothing_is_written():
     shell = mesh(requests_waiting_max=3)
     for request in range(3):
-        stable(shell, 0, request, request=request, lose=isolate(0))
+        propose(shell, 0, request, request)
+        shell.frames.clear()
     answer = shell.add(0, "x", level="stable", request=7)
     assert isinstance(answer, Refusal) and "overloaded" in answer.reason
     assert shell.read(0) == [0, 1, 2]
@@ -124,7 +128,8 @@ def test_a_write_without_a_certificate_in_time_is_indefinite_also_where_nobody_i
 def test_nothing_is_kept_of_a_request_that_was_answered():
     shell = mesh(stable_timeout_ns=300 * MS)
     for request in range(50):
-        stable(shell, 0, request, request=request, lose=isolate(0))
+        propose(shell, 0, request, request)
+        shell.frames.clear()
     for _ in range(12):
         shell.pulse(lose=isolate(0))
     assert {type(result(shell, 0, request)) for request in range(50)} == {Indefinite}

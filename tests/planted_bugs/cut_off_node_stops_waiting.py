@@ -5,5 +5,14 @@ SHOWS = "property tests/knhk_mesh/test_convergence.py::test_a_wait_goes_on_witho
 
 def plant():
     from knhk_mesh.convergence import Convergence
+    from knhk_mesh.effects import Reply
+    from knhk_mesh.requests import Converged
 
-    Convergence._are_enough = lambda self, done, peers: True
+    settle = Convergence.settle
+
+    def without_peers(self, now):
+        if any(map(self._registry.is_selectable, self._peers(now))):
+            return settle(self, now)
+        return [Reply(request, Converged()) for request in self.abandon_all()]
+
+    Convergence.settle = without_peers

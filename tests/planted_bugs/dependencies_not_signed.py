@@ -1,7 +1,6 @@
 """A signature that does not cover the dependencies: whoever passes a commit on may take its past away."""
 
 SHOWS = "campaign forgers.toml"
-SEED = 16
 SHOWS_LOCAL = "forgers.toml"
 
 

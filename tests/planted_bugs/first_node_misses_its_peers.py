@@ -1,6 +1,6 @@
 """A node without seeds and without peers calls itself partitioned."""
 
-SHOWS = "property tests/knhk_mesh/process/test_mesh_status.py::test_a_first_node_is_healthy_and_waits_for_no_peer"
+SHOWS = "property tests/knhk_mesh/process/test_mesh_status.py::test_a_first_node_is_healthy_without_a_peer"
 
 
 def plant():

@@ -1,7 +1,7 @@
 """Frames that leave before the commit in them is durable, and then the power fails."""
 
 SHOWS = "campaign blackout.toml"
-SEED = 14
+SEED = 16
 
 
 def plant():

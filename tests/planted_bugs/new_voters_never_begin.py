@@ -1,15 +1,11 @@
-"""Voters of which none has voted before wait for former voters, unless the epoch is 1."""
+"""Nodes that have run without voters cannot take over from voters that are all lost."""
 
-SHOWS = "property tests/knhk_mesh/quorum/test_epochs.py::test_a_new_mesh_may_start_in_any_epoch"
+SHOWS = (
+    "property tests/knhk_mesh/quorum/test_epochs.py::test_only_nodes_that_have_run_without_voters_replace_all_voters"
+)
 
 
 def plant():
-    from knhk_mesh.quorum.epoch_change import EpochChange
+    from knhk_mesh.quorum.roster_history import RosterHistory
 
-    settle = EpochChange.settle
-
-    def only_after_former_voters(self):
-        if self._former is not None or any(standing.has_begun for standing in self._reached().values()):
-            settle(self)
-
-    EpochChange.settle = only_after_former_voters
+    RosterHistory.was_plain = False

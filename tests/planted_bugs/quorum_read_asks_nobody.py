@@ -6,7 +6,6 @@ SHOWS_LOCAL = "quorum-reads.toml"
 
 
 def plant():
-    from knhk_mesh.effects import Reply
     from knhk_mesh.quorum.member import Member
 
-    Member.after_quorum = lambda self, now, request, answer: [Reply(request, answer())]
+    Member.after_quorum = lambda self, now, request, serve: serve(now.monotonic)

@@ -7,9 +7,7 @@ SHOWS_LOCAL = "behind.toml"
 def plant():
     from knhk_mesh.quorum.catch_up import CatchUp
 
-    make = CatchUp.__init__
+    def one_less(self):
+        return 1 + sum(not lacking for lacking in self._lacking.values()) >= self._quorum_size - 1
 
-    def one_less(self, peers, *, quorum_size, **rest):
-        make(self, peers, quorum_size=quorum_size - 1, **rest)
-
-    CatchUp.__init__ = one_less
+    CatchUp._is_complete = one_less

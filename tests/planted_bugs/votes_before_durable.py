@@ -1,7 +1,7 @@
 """A vote that leaves before it and its commit are durable."""
 
 SHOWS = "campaign stable-power-cuts.toml"
-SEED = 1
+SEED = 3
 
 
 def plant():

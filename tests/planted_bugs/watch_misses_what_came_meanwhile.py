@@ -10,6 +10,6 @@ def plant():
         server = self._running()
         while not server.stopped:
             yield await self.read(name, kind)
-            await server.next_change().wait()
+            await server.watchers.next_change((kind, name)).wait()
 
     Mesh.watch = watch

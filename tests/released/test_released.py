@@ -39,13 +39,8 @@ from tests.test_repository import plant
 RELEASES = sorted(surface.parent.name for surface in HERE.glob("*/surface.txt"))
 OPTIONAL_LIBRARIES = ("fastapi",)  # only a benchmark needs it
 ADDRESS = r"(?<=127\.0\.0\.1:)\d+"
-SHORT_CUT_HASHES = {
-    V0_3: "af6af8974e60",
-    V0_4: "af6af8974e60",
-    V0_5: "7bec0da46423",
-    V0_6: "7bec0da46423",
-    V0_7: "a99411a4664f",
-}
+SHORT_CUT_HASHES = {V0_3: "af6af8974e60", V0_4: "af6af8974e60"}
+"""The plans of later releases have echoes, whose bytes have changed."""
 each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8])
 
 

@@ -104,6 +104,6 @@ def test_an_error_of_the_audit_makes_the_run_unknown_and_crashes_no_node(monkeyp
 
 
 def test_an_error_of_the_mesh_in_a_drill_is_a_finding(monkeypatch):
-    monkeypatch.setattr(Convergence, "hand_over", None)
+    monkeypatch.setattr(Convergence, "_needs_new_commit", None)
     (anomaly,) = execute(short_plan()).verdict.results[-1].anomalies
     assert anomaly.data["cause"] == "the mesh raises no error"

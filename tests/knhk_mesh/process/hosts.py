@@ -57,7 +57,8 @@ async def exchange(*meshes, name="s"):
     for number, mesh in enumerate(meshes):
         await mesh.write(name, "gset", "add", number)
     assert all(await asyncio.gather(*(shows(mesh, list(range(len(meshes))), name) for mesh in meshes)))
-    await asyncio.gather(*(mesh.wait_until_replicated() for mesh in meshes))  # otherwise each stop waits for that
+    if len(meshes) > 1:  # otherwise each stop waits for this
+        await asyncio.gather(*(mesh.wait_until_replicated() for mesh in meshes))
 
 
 def said(caplog, mesh, words):

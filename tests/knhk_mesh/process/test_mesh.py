@@ -116,19 +116,23 @@ def test_voters_certify_writes_and_refuse_them_without_a_quorum(tmp_path, caplog
 
 
 @real_nodes
-def test_a_stable_write_that_loses_its_quorum_has_an_unknown_outcome(tmp_path):
+def test_a_stable_write_that_loses_its_quorum_has_an_unknown_outcome(tmp_path, monkeypatch):
     async def program():
         async with running(nodes(tmp_path, 2, voters=2, transport="tcp")) as (first, second):
             while True:
                 await first.wait_until("healthy")
+                writing = asyncio.create_task(first.write("s", "gset", "add", 1, stable=True))
+                while not writing.done() and not await first.read("s", "gset"):
+                    await asyncio.sleep(0.01)
                 await second.stop()
                 try:
-                    await first.write("s", "gset", "add", 1, stable=True)
-                except knhk_mesh.NoQuorum:  # the machine is so busy that the node has noticed the stop already
+                    await writing
+                except knhk_mesh.NoQuorum:  # the machine is so busy that the node has taken itself for cut off
                     await second.start()
                 except knhk_mesh.OutcomeUnknown:
                     return await first.read("s", "gset")
 
+    monkeypatch.setattr("knhk_mesh.quorum.member.Member._proposed", lambda *_: [])
     assert run(program()) == [1]
 
 

@@ -197,5 +197,5 @@ def test_only_the_errors_that_allow_a_retry_are_refusals():
     errors = {name: one for name, one in public.items() if isinstance(one, type) and issubclass(one, Exception)}
     assert all(issubclass(error, knhk_mesh.MeshError) for error in errors.values())
     refusals = {name for name, error in errors.items() if issubclass(error, knhk_mesh.Refused)}
-    assert refusals == {"Refused", "InvalidRequest", "NoQuorum", "VotersDiffer", "Overloaded", "NotRunning"}
+    assert refusals == {"Refused", "InvalidRequest", "NoQuorum", "VotersDiffer", "NoPeers", "Overloaded", "NotRunning"}
     assert issubclass(knhk_mesh.VotersDiffer, knhk_mesh.NoQuorum)

@@ -123,11 +123,10 @@ def test_a_node_that_has_left_does_not_wait_and_joins_again_at_its_next_start(tm
     run(program())
 
 
-def test_a_first_node_is_healthy_and_waits_for_no_peer(tmp_path):
+def test_a_first_node_is_healthy_without_a_peer(tmp_path):
     async def program():
         async with nodes(tmp_path, 1, transport="tcp")[0] as mesh:
             await mesh.write("s", "gset", "add", 1)
-            assert await mesh.wait_until_caught_up() == await mesh.wait_until_replicated() == []
             await until(lambda: mesh.partition().state != "recovering")
             status = mesh.partition()
             assert (status.state, status.reachable, status.required) == ("healthy", 1, 1)

@@ -5,19 +5,20 @@ import shutil
 
 import pytest
 
-from knhk_mesh import Refused
+from knhk_mesh import NoPeers, Refused
 from tests.embedded import SECRET, addresses, real_nodes, run, shows, until
 from tests.knhk_mesh.process.hosts import exchange, node
 
 pytestmark = real_nodes
 
 
-def test_a_first_node_whose_seed_is_itself_by_another_name_waits_for_nobody(tmp_path):
+def test_a_first_node_whose_seed_is_itself_by_another_name_has_no_peers(tmp_path):
     (listen,) = addresses(1)
 
     async def program():
         async with node(tmp_path, "tcp", listen, listen.replace("127.0.0.1", "127.1")) as mesh:
-            assert await mesh.wait_until_caught_up() == []
+            with pytest.raises(NoPeers):
+                await mesh.wait_until_caught_up()
             await mesh.wait_until("healthy")
 
     run(program())
@@ -30,7 +31,7 @@ def test_an_open_wait_is_refused_when_the_node_leaves(tmp_path):
         async with node(tmp_path, "tcp", listen, absent) as mesh:
             waiting = asyncio.create_task(mesh.wait_until_caught_up())
             await until(lambda: len(mesh._server.node.convergence))
-            mesh.leave()
+            await mesh.leave()
             assert not len(mesh._server.node.convergence)
             with pytest.raises(Refused, match="has left"):
                 await waiting
@@ -61,10 +62,11 @@ def test_a_node_whose_only_peer_has_left_is_a_first_node_again(tmp_path):
         async with node(tmp_path / "a", "tcp", at[0]) as first:
             async with node(tmp_path / "b", "tcp", at[1], at[0]) as second:
                 await exchange(first, second)
-                second.leave()
+                await second.leave()
                 await until(lambda: not first.peers())
             await first.write("later", "gset", "add", 1)
-            assert await first.wait_until_replicated() == await first.wait_until_caught_up() == []
+            with pytest.raises(NoPeers):
+                await first.wait_until_replicated()
             await until(lambda: first.partition().required == 1)
             await first.wait_until("healthy")
 

@@ -167,11 +167,36 @@ def test_new_voters_that_ran_with_a_forgotten_epoch_vouch_for_nothing():
     assert shell.settle_down().quorum_read(E).value == [0, 1]
 
 
-def test_a_new_mesh_may_start_in_any_epoch():
+def test_only_nodes_that_have_run_without_voters_replace_all_voters():
     shell = Voters("a")
     shell.stop("a")
-    shell.start("defg", voters="defg", epoch=7)
+    shell.start("bc", voters="bc", epoch=2)
+    shell.wait()
+    assert "a new mesh starts with epoch 1" in shell.quorum_read(B).reason
+    shell.stop("bc")
+    for number in (D, E, F, G):
+        shell.restart(number)
+    for _ in range(2):
+        shell.start("def", voters="defg", epoch=7)
+    shell.start("g", voters="defg", epoch=7)
     assert isinstance(stable(shell.settle_down(), D, 1), Written)
+
+
+def test_voters_of_which_one_has_lost_its_journal_and_one_has_never_run_do_not_begin_anew():
+    shell = with_a_write_that_d_lacks()
+    shell.start("cd", voters="abcd", epoch=1, wipe=True)
+    shell.start("cdef", voters="cdef", epoch=2)
+    shell.wait()
+    assert all(isinstance(shell.quorum_read(number), Refusal) for number in (C, D, E, F))
+
+
+def test_a_wrong_first_list_is_corrected_in_the_second_epoch():
+    shell = Voters("g")
+    shell.stop("g")
+    shell.start("ab", voters="abf", epoch=1)
+    shell.wait()
+    shell.start("abc", voters="abc", epoch=2)
+    assert isinstance(stable(shell.settle_down(), A, 1), Written)
 
 
 def test_voters_without_journals_are_named_and_the_next_epoch_repairs_them():
@@ -226,7 +251,45 @@ def test_no_quorum_read_misses_a_stable_write_while_voters_restart_in_any_order(
             return
         shell.wait(4)
         read = shell.quorum_read(NAMES.index(name))
-        if isinstance(read, Value) and {*first} & {*second}:
+        if isinstance(read, Value):
             assert written <= set(read.value)
     shell.stop({*first} - {*second})
-    shell.settle_down()
+    if {*first} & {*second}:
+        shell.settle_down()
+
+
+def test_a_number_may_be_left_out_if_a_quorum_of_the_former_voters_stays():
+    shell = with_a_write_that_d_lacks()
+    shell.start("cde", voters="bcde", epoch=10)
+    shell.wait()
+    assert "has not run in epoch 2" in shell.quorum_read(D).reason
+    shell.start("b", voters="bcde", epoch=10)
+    assert shell.settle_down().quorum_read(E).value == [0, 1]
+
+
+def test_after_a_gap_with_too_few_former_voters_a_list_with_all_voters_begins():
+    shell = with_a_write_that_d_lacks()
+    shell.start("cdef", voters="cdef", epoch=10)
+    shell.wait()
+    assert "make them voters of the next" in shell.quorum_read(D).reason
+    shell.start("abcdef", voters="abcdef", epoch=20)
+    assert shell.settle_down().quorum_read(E).value == [0, 1]
+
+
+def test_an_epoch_whose_new_voters_never_run_does_not_block_the_next():
+    shell = with_a_write_that_d_lacks()
+    shell.start("cd", voters="cdef", epoch=2)
+    shell.wait()
+    shell.start("bcd", voters="abcd", epoch=3)
+    assert shell.settle_down().quorum_read(D).value == [0, 1]
+
+
+def test_voters_without_journals_do_not_rule_out_the_epoch_that_others_have_missed():
+    shell = with_a_write_that_d_lacks()
+    shell.start("abef", voters="abef", epoch=2)
+    assert isinstance(stable(shell.settle_down(), E, 2), Written)
+    shell.stop("abef")
+    shell.start("ab", voters="abcd", epoch=3, wipe=True)
+    shell.start("cd", voters="abcd", epoch=3)
+    shell.wait()
+    assert all(shell.quorum_read(number).error is NoQuorum for number in (A, B, C, D))

@@ -17,7 +17,7 @@ from knhk_mesh.requests import CertificateOf, Kept, Refusal, Status, Written
 from knhk_mesh.security.quotas import Quota
 from knhk_mesh.security.validator import BYTES_BURST
 from tests.commit_graphs import add, signer
-from tests.members import QUORUM_READ, inject, mesh, opened, result, roster
+from tests.members import QUORUM_READ, inject, mesh, opened, propose, result, roster
 from tests.mesh_shell import MS, Shell
 
 
@@ -140,7 +140,7 @@ def test_a_bad_vote_is_charged_to_who_sent_it():
 
 def test_a_vote_of_another_epoch_counts_for_nothing_and_is_no_offence():
     shell = mesh()
-    shell.add(0, "x", level="stable", request=7)
+    propose(shell, 0, "x")
     shell.frames.clear()
     commit = next(iter(shell.nodes[0].replica.log.held.values()))
     said = statement_of(roster(shell).network, 2, commit)

@@ -92,7 +92,7 @@ class Schedule:
 
     def step(self, at):
         shell, r = self.shell, self.r
-        what = r.choices(["write", "read", "frame", "lose", "time"], [2, 3, 40, 1, 2])[0]
+        what = r.choices(["write", "read", "frame", "lose", "time"], [2, 3, 80, 1, 2])[0]
         number = r.choice(self.correct)
         if what == "write":
             self.written[number, at] = f"e{at}"
@@ -123,7 +123,7 @@ class Schedule:
 @given(st.integers(0, 10**9))
 def test_a_quorum_read_sees_every_stable_write_that_was_acknowledged_before_it_began(seed):
     schedule = Schedule(seed)
-    for at in range(250):
+    for at in range(400):
         schedule.step(at)
     schedule.check()
 
@@ -133,7 +133,7 @@ def test_the_schedules_do_acknowledge_and_do_read():
     answered = seen = 0
     for seed in range(5):
         schedule = Schedule(seed)
-        for at in range(400):
+        for at in range(600):
             schedule.step(at)
         schedule.check()
         answered, seen = answered + schedule.answered, seen + schedule.seen

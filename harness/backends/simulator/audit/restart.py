@@ -33,7 +33,7 @@ def lasting_state(node: Node) -> dict[str, object]:
         lasting["the certificates"] = dict(member.ballots.certificates)
         lasting["the certified slots"] = set(member.ballots._certified)
     if member._rosters is not None:
-        lasting["the last complete roster"] = member._rosters.complete
+        lasting["the last complete epoch"] = member._rosters.complete_in
     if node.discovery is not None:
         lasting["the peer records"] = node.discovery.table.records
         lasting["the forgotten members"] = dict(node._authors.former._records)

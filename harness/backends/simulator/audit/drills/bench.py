@@ -126,7 +126,7 @@ class Bench:
         Without `enrolled`, they have enrolled the node's present incarnation.
         """
         roster = self.node.config.roster
-        standing = None if roster is None else Standing(roster_tag(roster), "votes", True, roster_tag(roster))
+        standing = None if roster is None else Standing(roster_tag(roster), "votes", True)
         for effect in sent:
             frame = self.node.follower.decoded(effect.frame) if effect.peer in peers else None
             if isinstance(frame, Probe):

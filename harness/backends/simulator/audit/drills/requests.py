@@ -126,11 +126,15 @@ def overload(bench: Bench) -> None:
     """The peers fall silent while requests pile up.  Then the disk stalls, and at last the requests time out."""
     bench.become_healthy()
     bench.write(ADD)
+    requests = [bench.submit(Write((ADD,), "stable")) for _ in range(REQUESTS_WAITING_MAX + 2)]
+    for _ in range(2):  # the first write has one reconciliation, and the others share the next
+        bench.answer(bench.peers(), bench.take_sent())
     commands: list[Command] = [Write((ADD,), "stable"), Read("drill", "gset", "quorum")]
     commands.append(bench.random.choice((CatchUpWithPeers(), HandOver())))
-    requests = [bench.submit(command) for command in commands for _ in range(REQUESTS_WAITING_MAX + 2)]
+    requests += [bench.submit(command) for command in commands for _ in range(REQUESTS_WAITING_MAX + 2)]
     bench.has_slow_disk = True
     requests += [bench.submit(Write((ADD,))) for _ in range(REQUESTS_WAITING_MAX // 2 + 2)]
+    bench.submit(Read("drill", "gset"))
     for peer in bench.peers()[:1]:
         bench.send(peer, Push, bytes(32))
     config = bench.node.config

@@ -9,6 +9,7 @@ from harness.backends.simulator.audit.broken import Broken, expect, require
 from harness.backends.simulator.audit.step import Rule, Step
 from knhk_mesh.effects import Record, Reply
 from knhk_mesh.errors import InvalidRequest, Overloaded
+from knhk_mesh.formats.commits import Commit
 from knhk_mesh.node import Node
 from knhk_mesh.requests import Command, Indefinite, Read, Refusal, Result, Wait, Write, Written
 
@@ -34,18 +35,29 @@ class Answers(Rule):
     def after_step(self, step: Step) -> None:
         for reply in step.made if self._open else ():
             if type(reply) is Reply and (request := self._open.pop(reply.request, None)):
-                is_late = step.now - request.since > self.config.stable_timeout_ns
-                is_cut_off = isinstance(request.command, Write) and self.node.member.detector.state == "partitioned"
-                if isinstance(reply.result, Refusal | Indefinite):
-                    require(is_late or is_cut_off, "a request is given up only after its timeout or in a partition")
+                self._check_answer(step, request, reply.result)
+
+    def _check_answer(self, step: Step, request: _Open, result: Result) -> None:
+        if step.now - request.since > self.config.stable_timeout_ns or self._is_cut_off:
+            return
+        require(not isinstance(result, Indefinite), "a request is given up only after its timeout or in a partition")
+        if not isinstance(request.command, Write):
+            require(not isinstance(result, Refusal), "a read is refused only after its timeout or in a partition")
+        elif isinstance(result, Refusal):  # the node has checked again, after it had caught up with a quorum
+            self._check_write(step, request.command, result)
+        elif isinstance(result, Written):
+            _check_commit(self.node.replica.log.held[result.commit], request.command)
+
+    @property
+    def _is_cut_off(self) -> bool:
+        return self.node.member.detector.state == "partitioned"
 
     def after_probe_timer(self, step: Step) -> None:
         if not self.node.member._began:
             return
         for request in self._open.values():
             require(step.now - request.since <= self.config.stable_timeout_ns, "a request ends after its timeout")
-            is_cut_off = isinstance(request.command, Write) and self.node.member.detector.state == "partitioned"
-            require(not is_cut_off, "a partition ends the stable writes")
+            require(not self._is_cut_off, "a partition ends the stable writes and the quorum reads")
 
     def after_request(self, step: Step) -> None:
         command = step.command
@@ -62,7 +74,7 @@ class Answers(Rule):
             self._check_write(step, command, result)
         elif isinstance(command, Wait) and self._has_left:
             require(isinstance(result, Refusal), "a node that has left takes no wait")
-        elif needs_quorum and self.node.member.detector.state == "partitioned":
+        elif needs_quorum and self._is_cut_off:
             require(isinstance(result, Refusal), "a partitioned node refuses quorum reads")
         if needs_quorum and result is None:
             self._open[step.request] = _Open(command, step.now)
@@ -75,9 +87,11 @@ class Answers(Rule):
         if isinstance(command, Wait):
             waiting = len(self.node.convergence)
         elif isinstance(command, Write | Read) and command.level != "local":
-            waiting = len(member.catch_up if isinstance(command, Read) else member.ballots or ())
-        if step.was_stalled:
-            require(is_overloaded, "a node with a stalled disk refuses requests")
+            waiting = max(len(member.catch_up), len(member.ballots or ()) if isinstance(command, Write) else 0)
+        if isinstance(command, Read) and command.level == "local":
+            require(not is_overloaded, "a node answers each local read")
+        elif step.was_stalled:
+            require(is_overloaded, "a node with a stalled disk refuses other requests")
         elif is_overloaded:
             require(waiting >= limit, "a node is overloaded only at its limit")
         elif result is None:
@@ -96,10 +110,16 @@ class Answers(Rule):
                 raise Broken("a healthy node takes valid writes", result.reason)
             return
         require(not must_refuse, "a node refuses writes after a leave or its own fork, and gated ones without a quorum")
+        if not isinstance(result, Written):
+            return
         commit = node.replica.last_own
-        if commit is None or (isinstance(result, Written) and result.commit != commit.id):
+        if commit is None or result.commit != commit.id:
             raise Broken("a write is the node's newest commit")
-        found = [(operation.object, operation.type, operation.action) for operation in commit.operations]
-        asked = [(operation.object, operation.type, operation.action) for operation in write.operations]
-        expect(found, asked, "a write's commit has its operations")
+        _check_commit(commit, write)
         expect(list(node.replica.log.frontier), [commit.id], "a write has all accepted commits in its past")
+
+
+def _check_commit(commit: Commit, write: Write) -> None:
+    found = [(operation.object, operation.type, operation.action) for operation in commit.operations]
+    asked = [(operation.object, operation.type, operation.action) for operation in write.operations]
+    expect(found, asked, "a write's commit has its operations")

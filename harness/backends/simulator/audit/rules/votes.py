@@ -5,7 +5,7 @@ from __future__ import annotations
 from checkers.service.audit import Finding
 from harness.backends.simulator.audit.broken import expect, require
 from harness.backends.simulator.audit.step import Rule, Step
-from knhk_mesh.effects import Reply
+from knhk_mesh.effects import Event, Reply
 from knhk_mesh.formats.commits import ID_BYTES, commit_id
 from knhk_mesh.formats.frames import FRONTIER_MAX, Ask, Certificates, Echo, Frontier, Propose, Pull, Votes
 from knhk_mesh.identity import AgentId
@@ -13,7 +13,7 @@ from knhk_mesh.node import Node
 from knhk_mesh.quorum.ballots import ASKED_A_PEER_MAX
 from knhk_mesh.quorum.member import PULL_AGAIN_NS
 from knhk_mesh.quorum.roster_history import roster_tag
-from knhk_mesh.requests import Write, Written
+from knhk_mesh.requests import Written
 
 
 class Voting(Rule):
@@ -89,9 +89,10 @@ class Voting(Rule):
         if is_due:
             self._pulled[step.peer] = step.now
 
-    def after_request(self, step: Step) -> None:
-        is_stable = isinstance(step.command, Write) and step.command.level == "stable"
-        if is_stable and not any(type(one) is Reply for one in step.made):
+    def after_step(self, step: Step) -> None:
+        ballots = self.node.member.ballots
+        newest = next(reversed(ballots._open), None) if ballots is not None else None
+        if newest is not None and any(_reports(effect, newest) for effect in step.made):
             expect({peer for peer, _ in step.frames(Propose)}, self._voters, "a stable write is proposed to all voters")
 
     def after_probe_timer(self, step: Step) -> None:
@@ -106,3 +107,8 @@ class Voting(Rule):
         lacking = {peer for ballot in ballots._open.values() for peer in self._voters - ballot.votes.keys()}
         rule = "a stable write is proposed again to the voters whose votes it lacks, unless the disk has stalled"
         expect({peer for peer, _ in step.frames(Propose)}, set() if step.was_stalled else lacking, rule)
+
+
+def _reports(effect: object, commit: bytes) -> bool:
+    """Whether this is the event of a node that has just made this commit."""
+    return isinstance(effect, Event) and effect.name == "committed" and effect.data["id"] == commit.hex()
