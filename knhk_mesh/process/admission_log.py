@@ -48,7 +48,7 @@ class AdmissionLog(Observer):
         shares_secret = discovery is not None and discovery.authority is not None
         self._cause = "another secret" if shares_secret else "another authority or network"
         if settings.has_user_secret:
-            self._cause += "; this node has no `secret`, so it joins only such nodes of the same user and home folder"
+            self._cause += "; this node has no `secret`, so it admits only such nodes of the same user and home folder"
         self._refusals = _RateLimit(REFUSED_MAX, REFUSED_WITHIN_S)
         self._versions = _RateLimit(PEERS_MAX, PEERS_WITHIN_S)
         self._copies = _RateLimit(PEERS_MAX, PEERS_WITHIN_S)
