@@ -231,7 +231,9 @@ def test_a_node_lives_on_when_a_member_breaks_the_protocol(kind):
     play(test)
 
 
-def test_strangers_without_number_hinder_no_member_that_is_connected_and_are_all_forgotten(kind):
+def test_strangers_without_number_hinder_no_member_that_is_connected_and_are_all_forgotten(kind, monkeypatch):
+    monkeypatch.setattr("knhk_mesh.transport.quic.IDLE_S", 600.0)  # on a busy machine, QUIC would end strangers first
+
     async def test():
         at = free_addresses(3)
         one = Member(kind, 0, at[0], {1: at[1], 2: at[2]}, proof_timeout_ns=SECOND, **PATIENT)
