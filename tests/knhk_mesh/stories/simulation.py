@@ -206,7 +206,7 @@ class Transport:
         if address in self._seeds and self._found.get(address) != other.agent:
             self._found[address] = other.agent
             self._seeds[address](address, other.agent)
-        elif self._addresses.get(other.agent) == address and other.authority == self.authority:
+        if self._addresses.get(other.agent) == address and other.authority == self.authority:
             self._connections[other.agent] = other
 
     def send_message(self, peer, frame):

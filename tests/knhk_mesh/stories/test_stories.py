@@ -17,6 +17,7 @@ from tests.knhk_mesh.stories.story import LONG_S, Story
 
 NODES_MAX = 6
 STEPS = 12
+VOTER_STEPS = 2
 
 nodes = st.integers(0, NODES_MAX - 1)
 node_sets = st.lists(nodes, min_size=1, max_size=NODES_MAX, unique=True)
@@ -40,10 +41,66 @@ def layouts(draw):
     return draw(st.just([[0]] * count) | st.just([numbers] * count) | any_seeds)
 
 
-class Stories(RuleBasedStateMachine):
+class Outages(RuleBasedStateMachine):
     """Each rule is a step of `Story`.  A node's number counts modulo the nodes, or for a call the running nodes."""
 
     story = None
+
+    def teardown(self):
+        if self.story is None:
+            return
+        with closing(self.story):
+            if sys.exception() is None:  # otherwise a step has failed, or Hypothesis has given up the example
+                self.story.settle()
+
+    @invariant()
+    def look(self):
+        self.story.look()
+
+    def _any(self, node):
+        return node % len(self.story.nodes)
+
+    def _all(self, numbers):
+        return list(dict.fromkeys(map(self._any, numbers)))
+
+    def _call(self, step, node, *arguments):
+        if running := self.story.running:
+            step(running[node % len(running)].number, *arguments)
+
+    @rule(deaths=orders, starts=orders, lost=st.tuples(*[st.booleans()] * NODES_MAX))
+    def outage(self, deaths, starts, lost):
+        """All nodes die, one after the other.  They come back in any order, and some have lost their journals."""
+        self._die(deaths)
+        for number in self._all(starts):
+            self._come_back(number, "without journal" if lost[number] else "same")
+
+    @rule(deaths=orders, voters=node_sets, folder=st.sampled_from(["same", "without journal", "first copy"]))
+    def outage_and_new_epoch(self, deaths, voters, folder):
+        """The operator starts only the new voters.  `folder` is that of the first."""
+        self._die(deaths)
+        first, *others = self._all(voters)
+        self.story.new_epoch([first, *others])
+        self._come_back(first, folder)
+        for number in others:
+            self._come_back(number, "same")
+
+    def _die(self, deaths):
+        for number in self._all(deaths):
+            self.story.stop(number, True)
+            self._go_on_writing(number)
+
+    def _come_back(self, number, folder):
+        if self.story.start(number, folder):
+            self.story.sleep(1)  # time to meet the others, and to begin an epoch
+            self.story.quorum_read(number, 0.05)
+
+    def _go_on_writing(self, node):
+        """Programs do not wait for the operator."""
+        self._call(self.story.write, node, [], True, 0.02)
+
+
+class Stories(Outages):
+    """All rules, on any layout."""
 
     @initialize(
         seeds=layouts(),
@@ -70,27 +127,6 @@ class Stories(RuleBasedStateMachine):
             self.slow_links(far, 100)
         self.write(plain)
         self.write_stable(stable)
-
-    def teardown(self):
-        if self.story is None:
-            return
-        with closing(self.story):
-            if sys.exception() is None:  # otherwise a step has failed, or Hypothesis has given up the example
-                self.story.settle()
-
-    @invariant()
-    def look(self):
-        self.story.look()
-
-    def _any(self, node):
-        return node % len(self.story.nodes)
-
-    def _all(self, numbers):
-        return list(dict.fromkeys(map(self._any, numbers)))
-
-    def _call(self, step, node, *arguments):
-        if running := self.story.running:
-            step(running[node % len(running)].number, *arguments)
 
     # A program
 
@@ -144,37 +180,6 @@ class Stories(RuleBasedStateMachine):
     def start(self, node, folder, move):
         self.story.start(self._any(node), folder, move)
 
-    @rule(deaths=orders, starts=orders, lost=st.tuples(*[st.booleans()] * NODES_MAX))
-    def outage(self, deaths, starts, lost):
-        """All nodes die, one after the other.  They come back in any order, and some have lost their journals."""
-        self._die(deaths)
-        for number in self._all(starts):
-            self._come_back(number, "without journal" if lost[number] else "same")
-
-    @rule(deaths=orders, voters=node_sets, folder=st.sampled_from(["same", "without journal", "first copy"]))
-    def outage_and_new_epoch(self, deaths, voters, folder):
-        """The operator starts only the new voters.  `folder` is that of the first."""
-        self._die(deaths)
-        first, *others = self._all(voters)
-        self.story.new_epoch([first, *others])
-        self._come_back(first, folder)
-        for number in others:
-            self._come_back(number, "same")
-
-    def _die(self, deaths):
-        for number in self._all(deaths):
-            self.story.stop(number, True)
-            self._go_on_writing(number)
-
-    def _come_back(self, number, folder):
-        if self.story.start(number, folder):
-            self.story.sleep(0.5)
-            self.story.quorum_read(number, 0.05)
-
-    def _go_on_writing(self, node):
-        """Programs do not wait for the operator."""
-        self._call(self.story.write, node, [], True, 0.02)
-
     @rule(restarts=restarts)
     def new_secret(self, restarts):
         self.story.new_secret()
@@ -219,6 +224,20 @@ class Stories(RuleBasedStateMachine):
         self.story.heal()
 
 
+class VoterStories(Outages):
+    """Only outages, of four healthy voters and some spare nodes.  Few of the other stories have such a beginning."""
+
+    @initialize(spares=st.integers(0, 2), seed=st.integers(0, 255))
+    def begin(self, spares, seed):
+        self.story = story = Story([range(4)] * (4 + spares), range(4), seed)
+        for number in range(4):
+            story.start(number)
+        story.sleep(0.9)
+        story.look()
+        for number in range(4):
+            story.back_up(number)
+
+
 @pytest.fixture(autouse=True)
 def _quiet(caplog):
     caplog.set_level(logging.CRITICAL, "knhk_mesh")
@@ -226,3 +245,5 @@ def _quiet(caplog):
 
 TestStories = pytest.mark.smoke(Stories.TestCase)
 TestStories.settings = settings(stateful_step_count=STEPS)
+TestVoterStories = pytest.mark.smoke(VoterStories.TestCase)
+TestVoterStories.settings = settings(stateful_step_count=VOTER_STEPS)
