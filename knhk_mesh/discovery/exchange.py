@@ -109,9 +109,11 @@ class Discovery:
     @property
     def looks_for_peers(self) -> bool:
         """Whether this node greets or visits a peer.  A visit to a forgotten one does not count."""
-        if any(peer not in self.absence.visits for peer in self.routes):
-            return True
-        return any(not self.table.records[peer].left for peer in self.absence.absent)
+        return bool(self._without_tombstone([*(self.routes.keys() - self.absence.visits.keys()), *self.absence.absent]))
+
+    def _without_tombstone(self, agents: Iterable[AgentId]) -> set[AgentId]:
+        records = self.table.records
+        return {agent for agent in agents if agent not in records or not records[agent].left}
 
     def recover(self, records: Iterable[Record]) -> None:
         """Load the peers from the journal's summary, and retire those of a former authority."""
@@ -190,7 +192,8 @@ class Discovery:
     def has_met_all(self) -> bool:
         """Whether each seed, and each other node that this one greets, has shown an admission."""
         seeds = (self._found_seeds.get(seed.addr, seed.agent_id) for seed in self._own.seeds)
-        return all(agent in self.table.records for agent in seeds) and self._admitted.issuperset(self.routes)
+        greeted = self._without_tombstone(self.routes)
+        return all(agent in self.table.records for agent in seeds) and self._admitted.issuperset(greeted)
 
     def leave(self, now: Instant) -> Changes:
         """Send this node's tombstone to all peers.  The node joins again at its next start."""
@@ -242,7 +245,7 @@ class Discovery:
             silent_ms = [self._silent_ms(record.agent, now.monotonic) for record in records]
             return [outbox.send(peer, Peers(outbox.session, outbox.next(peer), records, silent_ms))] if records else []
         out = self._merge(now, peer, [frame.record])
-        if peer in self.routes:
+        if peer in self.routes and not self.has_left(peer):
             record = frame.record if self._stays_outdated(now, peer, frame.record) else self.table.records[peer]
             self._route(peer, record.address)
             if frame.table_digest == self.table.digest():
@@ -330,9 +333,11 @@ class Discovery:
 
     def _is_always_dialled(self, agent: AgentId) -> bool:
         """Whether the agent is a voter or a seed."""
-        if any(peer.agent_id == agent for peer in self._config.peers):
-            return True
-        return any(agent in (seed.agent_id, self._found_seeds.get(seed.addr)) for seed in self._own.seeds)
+        return any(peer.agent_id == agent for peer in self._config.peers) or self._seed_address(agent) is not None
+
+    def _seed_address(self, agent: AgentId) -> str | None:
+        seeds = self._own.seeds
+        return next((seed.addr for seed in seeds if agent in (seed.agent_id, self._found_seeds.get(seed.addr))), None)
 
     def _forget(self, agent: AgentId) -> Record:
         record = self.table.records[agent]
@@ -376,7 +381,8 @@ class Discovery:
         peer = PeerInfo(agent_id=agent, addr=record.address, public_key=agent, region=record.region)
         self._registry.register_peer(peer)
         self._registry.set_left(agent, record.left)
-        self._route(agent, None if record.left else record.address)
+        # A seed is greeted after it has left, too.  It may return without its journal, and then knows no member.
+        self._route(agent, self._seed_address(agent) if record.left else record.address)
         if not record.left:
             self._admitted.add(agent)
 

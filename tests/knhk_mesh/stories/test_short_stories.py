@@ -154,6 +154,16 @@ def test_a_node_leaves_when_its_peer_is_back(begin):
     assert story.nodes[1].has_left and writes_of(story, 0) == [0] and not story.nodes[0].mesh.peers()
 
 
+@pytest.mark.parametrize("folder", ["same", "empty", "without journal"])
+def test_the_seed_joins_again_after_it_has_left(begin, folder):
+    story = begin(2)
+    story.write(1)
+    story.leave(0)
+    story.start(0, folder)
+    call(story, 0, "wait_until_caught_up")
+    assert writes_of(story, 0) == [0]
+
+
 def test_a_node_that_cannot_hand_over_stays_a_member(begin):
     story = begin(2)
     story.stop(0)

@@ -69,7 +69,8 @@ class Greetings(Rule):
             self._check_kept(step, frame.records)
         elif isinstance(frame, Hello):
             self._check_kept(step, [frame.record])
-            if step.peer in self._discovery.routes and frame.table_digest != self._table.digest():
+            is_member = step.peer in self._discovery.routes and not self._discovery.has_left(step.peer)
+            if is_member and frame.table_digest != self._table.digest():
                 self._differing.add(step.peer)
 
     def _check_answer(self, step: Step, frame: Known) -> None:
