@@ -21,6 +21,7 @@ out a missed epoch only if their journals reach back to that roster.
 Voters without a past may be new, or may have lost it.  So they *begin anew* only in two cases.  If all have run as
 plain nodes first, the operator has given up the former voters.  And if they include 2f + 1 members of each roster since
 the first epoch, those epochs were failed attempts: f + 1 of these members have their journals, and so all there is.
+Where a number is missing, they need n - f members whose journals reach back to that roster.
 
 Known limit: the voters are believed here.  Let all voters catch up before the change if one may be Byzantine, or if its
 whole disk was rolled back, which leaves no trace in the files.
@@ -100,14 +101,18 @@ class EpochChange:
             self.has_begun = self._may_begin_anew(list(reached.values()))
 
     def _may_begin_anew(self, others: list[Standing]) -> bool:
-        voters = set(self._roster.members)
-        if 1 + len(others) < len(voters) or any(other.complete_in is not None for other in others):
+        if 1 + len(others) < len(self._roster.members) or any(other.complete_in is not None for other in others):
             return False
         if self._history.was_plain and all(other.was_plain for other in others):
             return True
         has_run_from_the_first = bool(self._former) and self._former[0].epoch <= FIRST_EPOCH
-        keeps_enough = all(len(voters.intersection(former.members)) > 2 * former.faulty for former in self._former)
-        return has_run_from_the_first and keeps_enough
+        return has_run_from_the_first and all(map(self._was_failed_attempt, self._former))
+
+    def _was_failed_attempt(self, former: StoredRoster) -> bool:
+        members = self._members_of(former)
+        if self._is_before_gap(former):
+            return sum(former.epoch in member.former_epochs for member in members.values()) >= former.quorum_size
+        return len(members) > 2 * former.faulty
 
     def obstacle(self) -> str:
         """What this voter waits for, in words."""
@@ -133,19 +138,26 @@ class EpochChange:
 
     def _shortfall(self) -> _Shortfall | None:
         """The first former roster that lacks witnesses, if any."""
-        known = {*self._former_epochs, self._roster.epoch}
-        standings = {peer: other for peer, other in self._reached().items() if not self._has_missed_epoch_of(other)}
-        standings[self._me] = self.standing("enrolling")
         for former in self._former:
-            present = standings.keys() & set(former.members)
-            witnesses = {peer for peer in present if _is_witness(standings[peer])}
+            members = self._members_of(former)
+            present = set(members)
+            witnesses = {peer for peer in present if _is_witness(members[peer])}
             needed = former.witnesses
-            if former.epoch + 1 not in known:
+            if self._is_before_gap(former):
                 needed = former.quorum_size
-                present = witnesses | {peer for peer in present if former.epoch in standings[peer].former_epochs}
+                present = witnesses | {peer for peer in present if former.epoch in members[peer].former_epochs}
             if len(witnesses) < needed and len(present) < len(former.members):
                 return _Shortfall(former, needed, witnesses)
         return None
+
+    def _members_of(self, former: StoredRoster) -> dict[AgentId, Standing]:
+        """The members of a former roster that count: this voter, and those that it has reached and has kept up with."""
+        standings = {peer: other for peer, other in self._reached().items() if not self._has_missed_epoch_of(other)}
+        standings[self._me] = self.standing("enrolling")
+        return {peer: standings[peer] for peer in former.members if peer in standings}
+
+    def _is_before_gap(self, former: StoredRoster) -> bool:
+        return former.epoch + 1 not in (*self._former_epochs, self._roster.epoch)
 
     def _has_missed_epoch_of(self, other: Standing) -> bool:
         """Whether the other voter has run in an epoch that this one has missed."""

@@ -1,6 +1,7 @@
 """Stories with a right result that the model leaves open, and short ones that a mesh has once failed."""
 
 import asyncio
+from contextlib import closing
 
 import pytest
 
@@ -94,6 +95,26 @@ def test_a_restored_voter_and_one_that_was_away_do_not_begin_an_epoch(begin):
     story.start(1)
     story.sleep(2)
     assert story.stable.returned and story.quorum_read(3)
+
+
+def test_voters_that_have_missed_an_epoch_do_not_begin_anew():
+    first, second, third = range(6), [0, 1, 2], [3, 4, 5]
+    with closing(Story([range(6)] * 6, first)) as story:
+        for number in first:  # they never meet, so the first epoch fails
+            story.start(number)
+            story.stop(number)
+        story.new_epoch(second)
+        for number in second:
+            story.start(number)
+        story.sleep(2)
+        assert story.write(0, stable=True)
+        for number in second:
+            story.stop(number)
+        story.new_epoch(third)
+        for number in third:
+            story.start(number)
+        story.sleep(2)
+        assert not story.quorum_read(third[0])
 
 
 def test_a_restored_voter_counts_again_when_it_has_been_healthy(begin):
