@@ -31,11 +31,11 @@ class OutputCommit:
         self._durable = 0
         self._identity_token = 0  # token of the last Persist with an incarnation or an enrolment
         self._held_back: deque[tuple[int, Effect]] = deque()
-        self._reads: dict[int, tuple[int, Reply]] = {}  # by request
+        self._reads: dict[int, tuple[int, Reply]] = {}  # the answers to reads in `_held_back`, by request
 
     def __len__(self) -> int:
         """The number of effects that wait for the disk, without the answers to reads."""
-        return len(self._held_back)
+        return len(self._held_back) - len(self._reads)
 
     @property
     def tokens(self) -> tuple[int, int]:
@@ -58,10 +58,10 @@ class OutputCommit:
         for effect in effects:
             if isinstance(effect, SetTimer) or (isinstance(effect, (Send, Event)) and effect.free):
                 out.append(effect)
-            elif isinstance(effect, Reply) and isinstance(effect.result, Value):
+                continue
+            self._held_back.append((self._token, effect))
+            if isinstance(effect, Reply) and isinstance(effect.result, Value):
                 self._reads[effect.request] = (self._token, effect)
-            else:
-                self._held_back.append((self._token, effect))
         return out
 
     def persisted(self, token: int) -> list[Effect]:
@@ -69,16 +69,16 @@ class OutputCommit:
         self._durable = max(self._durable, token)
         free: list[Effect] = []
         while self._held_back and self._held_back[0][0] <= self._durable:
-            free.append(self._held_back.popleft()[1])
-        for written, reply in list(self._reads.values()):
-            if written <= self._durable:
-                del self._reads[reply.request]
-                free.append(reply)
+            _, effect = self._held_back.popleft()
+            free.append(effect)
+            if isinstance(effect, Reply):
+                self._reads.pop(effect.request, None)
         return free
 
     def abandon(self, request: int) -> None:
         """Drop the answer to this read, if it still waits."""
-        self._reads.pop(request, None)
+        if request in self._reads:
+            self._held_back.remove(self._reads.pop(request))
 
     def identity_durable(self, records: Sequence[Record]) -> bool:
         """Whether this node's incarnation and its enrolments are durable, so that probes and echoes may mention them.

@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from knhk_mesh.config import NodeConfig, PeerConfig
@@ -227,6 +227,7 @@ class Driven:
 
 
 @given(st.lists(STEPS, max_size=30))
+@example(["read", "write"])
 def test_a_slow_disk_delays_what_leaves_and_changes_neither_it_nor_its_order(steps):
     slow, quick = Driven(), Driven()
     quick.durable(1)

@@ -13,6 +13,7 @@ def plant():
         out = list(release(self, records, effects))
         while len(self._held_back) > held_before:
             out.append(self._held_back.pop()[1])
+        self._reads.clear()
         return out
 
     OutputCommit.release = at_once

@@ -9,4 +9,4 @@ SHOWS = (
 def plant():
     from knhk_mesh.output_commit import OutputCommit
 
-    OutputCommit.__len__ = lambda self: len(self._held_back) + len(self._reads)
+    OutputCommit.__len__ = lambda self: len(self._held_back)

@@ -276,4 +276,5 @@ def test_a_cancelled_read_leaves_nothing_behind(begin):
     mesh = story.nodes[0].mesh
     with pytest.raises(TimeoutError):
         story.simulation.finish(asyncio.wait_for(mesh.read(*WRITES), 0.01))
-    assert not mesh._server.node._output._reads
+    output = mesh._server.node._output
+    assert not output._reads and len(output._held_back) == len(output)
