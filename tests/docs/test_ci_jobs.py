@@ -37,17 +37,21 @@ RESETS = """
 [[faults]]
 fault = "reset"
 required = false
-start_s = 2.2
+start_s = 0.2
 duration_s = 0.5
 
 [[faults]]
 fault = "lost-reply"
-pick = 1
+pick = 3
 required = false
-start_s = 2.8
+start_s = 0.2
 duration_s = 0.5
 """
-"""A short night lacks `opening-resets`, so the project's campaign must bring the reset that a guarantee needs."""
+"""A short night lacks `opening-resets`, so the project's campaign must bring the reset that a guarantee needs.
+
+The jobs take their seeds from the clock, so these faults must hit with any seed.  They are on all nodes, and come
+before the other faults: after a partition, TCP may send nothing for seconds.
+"""
 
 
 @pytest.fixture(scope="session")
