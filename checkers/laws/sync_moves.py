@@ -15,7 +15,7 @@ def possible_sync_moves(parts: Parts) -> Moves:
     """Whole exchanges get a third of the weight, because a meaning can judge only the updates between these."""
     moves = Moves([_sync, _sync, _take_turns, _send_or_receive, _write_while_syncing, _write_while_syncing], [])
     if parts.has_connections:
-        moves.disturbances.append(_reconnect)
+        moves.disturbances.extend([_reconnect, _lose_a_message])
     if parts.has_state or parts.has_snapshot:
         moves.disturbances.append(Player.restart)
     return moves
@@ -31,6 +31,16 @@ def _reconnect(player: Player, at: Member) -> None:
     peer = player.neighbour(at)
     if peer is not at:
         at.connect(peer)
+
+
+def _lose_a_message(player: Player, at: Member) -> None:
+    """Break a connection while news is on its way.  Then sync, before a later update or a third replica brings it."""
+    peer = player.neighbour(at)
+    if peer is not at:
+        player.request(at)
+        at.send(peer)
+        at.connect(peer)
+        at.sync(peer)
 
 
 def _send_or_receive(player: Player, at: Member) -> None:

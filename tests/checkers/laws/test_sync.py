@@ -121,6 +121,25 @@ class TrustsWhatItSent(AlsoMerges):
         self.has.setdefault(peer, set())
 
 
+class SendsEachStateOnce(Items):
+    """Any later message brings what a lost one had, so the bug shows only right after the loss."""
+
+    def requests(self, fresh):
+        return [("add", fresh)]
+
+    def sync_start(self, peer):
+        self.has.setdefault(peer, set())
+
+    def sync_send(self, peer):
+        if self.has[peer] == self.items:
+            return None
+        self.has[peer] = set(self.items)
+        return set(self.items)
+
+    def sync_receive(self, peer, message):
+        self.items |= message
+
+
 class SavesWhatItSent(Stream):
     def save(self):
         return set(self.items), dict(self.has)
@@ -171,6 +190,7 @@ class AgreesOnTooLittle(Stream):
     ("kind", "objection", "steps"),
     [
         (TrustsWhatItSent, "sync is at rest", 4),
+        (SendsEachStateOnce, "sync is at rest", 6),
         (Greets, "do not come to rest", 3),
         (AgreesOnTooLittle, "its updates mean", 3),
         *nightly(
