@@ -121,8 +121,6 @@ MODULES = {
     "harness.node_process": "harness.subjects.sans_io.node_process",
     "harness.observers.mesh.adapter": "harness.observers.mesh.observation",
     "harness.output": "harness.support.output",
-    "harness.pack.last_search": "harness.pack.final_scan",
-    "harness.pack.scanner": "harness.pack.token_formats",
     "harness.plan.adapter": "harness.plan.observation",
     "harness.plan.deadline": "harness.adapters.mesh.deadline",
     "harness.plan.rounds": "harness.adapters.mesh.rounds",

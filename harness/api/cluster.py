@@ -51,6 +51,7 @@ from harness.shrink.smallest import AT_ONCE_S, knhk, smallest_lines, unshrunk_li
 from harness.support.errors import HostError, RunBroken, require
 from harness.support.frozen_time import keep_real_time
 from harness.support.output import plain_lines
+from harness.support.redaction import redacted_prints
 
 __tracebackhide__ = True  # pytest shows the line of the test instead
 T = TypeVar("T")
@@ -183,7 +184,8 @@ class Cluster:
         self._script = Script(described, self._runner, where)
         self._driver = (Driver if BACKENDS[where.backend].virtual_time else ThreadDriver)(self._runner)
         try:
-            self._driver.start()
+            with redacted_prints():
+                self._driver.start()
         except HostError as error:
             raise error.as_bad_input(name, where.backend) from None
         if initial:
@@ -350,7 +352,8 @@ class Cluster:
     def _step(self, step: Callable[[], Awaitable[T]]) -> T:
         require(self._open, self._runner.plan.campaign, "", "the run has ended; `check` and `close` come last")
         try:
-            return self._driver.call(step)
+            with redacted_prints():
+                return self._driver.call(step)
         except (RunEnded, RunBroken) as error:
             self._broken = str(error)
         except HostError as error:

@@ -23,6 +23,7 @@ import psutil
 
 from harness.subjects.maelstrom.messages import shown
 from harness.support.last_words import OUTPUT_MAX, last_words
+from harness.support.redaction import redact
 
 GUARD = ("/bin/sh", "-c", "read line; kill -s KILL 0")
 LINE_MAX = 16 * 2**20
@@ -105,7 +106,7 @@ class LineProcess:
 
     def last_words(self) -> str:
         """Return the line of standard error that most likely says what went wrong."""
-        return last_words(self._stderr_tail.decode(errors="replace"))
+        return last_words(redact(self._stderr_tail.decode(errors="replace")))
 
     def end(self, *, gently: bool) -> None:
         """End the program and all its children.  A second call does nothing."""

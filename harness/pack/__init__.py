@@ -5,23 +5,22 @@ the failure and to verify a fix.  The folder must contain everything that the ru
 secrets.  `folder.write_folder` builds it in these steps:
 
 1. `files` finds the files that the subject and the plan need, and `privacy` withholds the ignored ones.
-2. `secret_search` finds the secrets, and `copies` writes the files with a placeholder such as SECRET_1 for each.
-3. `trial` replays the folder in another process.  That shows whether the folder is complete, and produces the trace
+2. `secret_search` finds the secrets in these files.  If others may remain, `decisions` asks the sender.
+3. `copies` writes the files, with a placeholder such as SECRET_1 for each secret.
+4. `trial` replays the folder in another process.  That shows whether the folder is complete, and produces the trace
    hash and the logs that the recipient will get.  If it does not reproduce the failure, the stored run is packed.
-4. `readme` writes the bug report from the summary in `contents`.
-5. `final_scan` redacts any known secret that is left, and lists the possible secrets for the sender to review.
+5. `readme` writes the bug report from the summary in `contents`.
 
 These modules support those steps:
 
     ignored, gitignore   which files Git and Docker ignore
     build_context        which files a Dockerfile copies
     env_files            a compose project's env files, and which of their values may stay
-    token_formats        the formats of well-known API tokens
-    name_collisions      secrets that are also identifiers in the code, such as the password "admin"
-    archives, texts      reading compressed files and text files
+    placeholders         the secrets that were found
+    settings_in_files    the strings of a file, with their names
+    archives             reading compressed files
     asked_version        runs a program with `--version`
 
 `knhk replay` uses `other_builds` to report that a program has changed, and `tries` to check that build with other
-seeds.  `harness.support.secret_values` recognizes secrets by name, and assigns the placeholders.
-`harness.run.programs` records the builds of each run.
+seeds.  `harness.run.programs` records the builds of each run.
 """

@@ -1,4 +1,4 @@
-"""Unpacks compressed files and archives in memory, so that `final_scan` can search them for secrets.
+"""Unpacks compressed files and archives in memory, so that `copies` can search them for secrets.
 
 It reads gzip, bzip2, xz, zstd, tar and zip, which includes jars.  The format is recognized by the content, not by the
 file name.  Limits on size and nesting protect against archives that expand without bounds.

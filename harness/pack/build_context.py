@@ -19,7 +19,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from harness.pack.ignored import DockerIgnores, matches_in_docker, may_match_below
-from harness.pack.texts import read_head
+from harness.support.texts import read_head
 
 WHOLE_CONTEXT = "**"
 _INSTRUCTION = re.compile(r"^[ \t]*(COPY|ADD|RUN)[ \t]+((?:--\S+[ \t]+)*)(.*)", re.IGNORECASE | re.MULTILINE)

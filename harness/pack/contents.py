@@ -12,11 +12,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from checkers.history import ProgramEntry
-from harness.pack.final_scan import PossibleSecret
+from harness.pack.placeholders import Secret
 from harness.pack.privacy import Withheld
 from harness.run.records.packed import Packed
 from harness.subjects.subject import Subject
-from harness.support.secret_values import Secret
 
 
 class Contents(NamedTuple):
@@ -34,7 +33,7 @@ class Contents(NamedTuple):
     secrets: list[Secret]
     """The secrets that were redacted."""
     variables: dict[str, str | None]
-    """The environment variables to set for a replay, redacted.  None if the value is in a file that was left out."""
+    """The environment variables to set for a replay, redacted.  None if the value is private."""
     packages: list[ProgramEntry]
     """The Python packages that the packed code imports."""
     outside: list[str]
@@ -51,8 +50,6 @@ class Contents(NamedTuple):
     """The sender's env files in which a value was redacted only as a precaution."""
     withheld: dict[Path, Withheld]
     """The ignored files and directories that the run may need.  Only the sender sees all their names."""
-    possible_secrets: tuple[PossibleSecret, ...] = ()
-    """The suspicious places that remain in the folder.  Only the sender sees this list."""
 
     def omissions(self) -> Iterator[str]:
         """Yield a line for each file or value that the recipient does not get."""

@@ -6,8 +6,10 @@ packs it, and the *subject* is the system under test.
 The module `folder` creates one `FileCopier`, which works in two phases.  All secrets must be known before anything is
 written, because a secret that is found in one file is redacted in all of them.
 
-1. The constructor reads the files, and collects the secrets in them, in the environment and in the run's logs.
-2. `write_subject` writes the copies.  `sanitize` and `sanitize_json` then clean the run's logs and history.
+1. The constructor reads the files, and collects the secrets in them and in the environment.  `suspects` then lists
+   what else may be a secret.
+2. `write_subject` writes the copies.  `sanitize` and `sanitize_json` then clean the run's logs and history, which may
+   quote a secret of the source.
 
 What happens to a file depends on its kind:
 
@@ -22,66 +24,55 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Iterable, Iterator
+from itertools import islice
 from pathlib import Path, PurePosixPath
-from typing import Any
 
 import msgspec
 
-from harness.pack import secret_search
-from harness.pack.env_files import STAND_IN_HEADER, Variable, reveals_nothing_new, variables_in, words_in
+from harness.pack.archives import members_of
+from harness.pack.env_files import STAND_IN_HEADER, reveals_nothing_new, words_in
 from harness.pack.files import RequiredFiles
-from harness.pack.final_scan import PRIVATE_KEY, is_certain, reason_to_leave_out
-from harness.pack.name_collisions import hits_to_redact, record_collisions, redact_value
-from harness.pack.texts import DecodedFile, decode_text, read_head
+from harness.pack.placeholders import Placeholders
+from harness.pack.secret_search import Found, Suspect, is_also_a_name, secrets_in, secrets_in_private, suspects_in
 from harness.project import PYPROJECT
-from harness.run.programs.builds import FILES_MAX
+from harness.run.programs.builds import FILES_MAX, files_below
 from harness.run.records.packed import SUBJECT
+from harness.run.records.store import LOG, PLAN
+from harness.subjects.compose.project import Spec
+from harness.subjects.compose.secret_values import VALUE
 from harness.subjects.subject import Subject
+from harness.support.env_files import Variable, is_env_file, variables_in
 from harness.support.errors import require
-from harness.support.secret_forms import Hit
-from harness.support.secret_values import Secrets
+from harness.support.random_words import looks_random
+from harness.support.redaction import Secrets, known_secrets, secrets_of_variable
+from harness.support.secret_forms import is_plain
+from harness.support.secret_names import named_in_table
+from harness.support.texts import DecodedFile, decode_text, read_head
 
 FILE_BYTES_MAX = 64 << 20
 SUBJECT_BYTES_MAX = 256 << 20
 ENV_FILE_REASON, SECRET_FILE_REASON = "it is an env file, and may have secrets", "it is a secret"
-_ENV_FILE = re.compile(r"\.env(\..*)?|.*\.env|\.envrc")
+WITHHELD_FILES_MAX, WITHHELD_BYTES_MAX = 200, 64 << 10
+"""How many of the ignored files are searched, and up to which size."""
+ENVIRONMENT = "the environment"
+PRIVATE_KEY = re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----\s+[\w+/:-]{7}")
 _SECRET_FILE = re.compile(r"\.netrc|\.pgpass|\.npmrc|\.pypirc|id_(rsa|ecdsa|ed25519)|.*\.(key|p12|pfx|jks|keystore)")
-_MESSAGE_FATES = "delivered dropped"
-"""Words that the harness writes into messages.json.  They count as public, so that no placeholder replaces them."""
-_HARNESS_FIELDS = {
-    "kind",
-    "phase",
-    "stage",
-    "outcome",
-    "level",
-    "name",
-    "action",
-    "backend",
-    "validity",
-    "checker",
-    "topic",
-}
-"""The JSON fields whose values the harness defines.  They are not redacted, or the run could not be read any more: a
-private value may equal such a word, as in PHASE=load."""
-_HARNESS_WORD = re.compile("[a-z_-]+")
 _EMPTY_PYPROJECT = b"# The project's root, from which adapters import.\n"
 
 
 class FileCopier:
     """Copies the `required` files without their secrets.  Raises BadInput and OSError.
 
-    The constructor adds to `secrets` what it finds in those files and in `logs`.  `plan` is the plan as JSON.
+    The constructor adds to `placeholders` what it finds in those files.  `plan` is the plan as JSON.
     """
 
-    def __init__(
-        self, required: RequiredFiles, subject: Subject, secrets: Secrets, logs: Sequence[Path] = (), plan: str = ""
-    ) -> None:
-        self._required, self._secrets = required, secrets
+    def __init__(self, required: RequiredFiles, subject: Subject, placeholders: Placeholders, plan: str = "") -> None:
+        self._required, self._placeholders = required, placeholders
         self.left_out: dict[str, str] = {}
         """The files that are left out, each with the reason."""
         self.variables: dict[str, str] = {}
-        """The variables to set for a replay, not yet redacted: those of omitted env files, and secret ones."""
+        """The variables to set for a replay, not yet redacted: those of omitted env files, and private ones."""
         self.with_absolute_paths: list[str] = []
         """The packed files that refer to the sender's project or home directory by an absolute path."""
         self.packed: list[str] = []
@@ -90,17 +81,15 @@ class FileCopier:
         """The text of the stand-in for each env file and compose secret."""
         self.masked: set[Path] = set()
         """The env files in which a value is redacted only as a precaution."""
-        self._plan = plan
         self._texts: dict[Path, DecodedFile] = {}
         self._binaries: list[Path] = []
-        self._public_text = ""
-        """The text that the folder reveals anyway: the redacted files, their paths, and the plan."""
-        self._public_words: set[str] = set()
+        self._plan = plan
+        self._of_logs: Secrets | None = None
         directories = [required.moved.get(file, file).parent for file in (*required.files, *required.env_files)]
         self._base = Path(os.path.commonpath([required.root, *directories])) if directories else required.root
         """The sender's directory that becomes subject/ in the folder."""
         require(len(required.files) <= FILES_MAX, str(required.root), "", f"the run needs more than {FILES_MAX} files")
-        self._read_and_search(subject, logs, plan)
+        self._read_and_search(subject, plan)
 
     def packed_path(self, path: Path) -> str:
         """Return the path in the folder for a file or directory of the project."""
@@ -114,36 +103,66 @@ class FileCopier:
         """Return whether the folder gets neither this file nor a stand-in for it."""
         return path not in self._required.files and path not in self.stand_ins
 
-    def _read_and_search(self, subject: Subject, logs: Sequence[Path], plan: str) -> None:
+    def _read_and_search(self, subject: Subject, plan: str) -> None:
         """Read all files, and find all secrets.  The order of the searches determines the numbers of placeholders."""
         env_files = self._env_files(subject)
         variables_by_file = {file: variables_in(file) for file in sorted(filter(Path.is_file, env_files))}
         for file, variables in variables_by_file.items():
-            secret_search.find_in_variables(self._secrets, {name: value for name, value, _ in variables}, file.name)
+            self._add_variables({name: value for name, value, _ in variables}, file.name)
         self._find_compose_secrets(subject)
         self._read_files(self._required.files.keys() - env_files - self.stand_ins.keys())
-        packed_text = "\n".join(decoded.text for decoded in self._texts.values())
-        secret_search.find_in_withheld(self._secrets, self._required.privacy.withheld, packed_text)
+        texts = {self.packed_path(file): decoded.text for file, decoded in self._texts.items()} | {PLAN: plan}
+        packed_text = "\n".join([*texts.values(), *map(self.packed_path, self._required.files)])
+        self._add(secrets_in(plan, PLAN), PLAN)
+        self._search_withheld(packed_text)
+        self._add_variables(dict(os.environ), ENVIRONMENT)
+        for value in [value for value in self._placeholders.by_spelling if is_also_a_name(value, texts)]:
+            del self._placeholders.by_spelling[value]
 
-        # An environment variable matters if a packed file mentions its name, or if a log has its value.
-        packed_words = set(re.findall(r"\w+", packed_text))
-        environment = {name: value for name, value in os.environ.items() if name in packed_words}
-        environment |= secret_search.logged_variables(logs)
-        secret_search.find_in_variables(self._secrets, environment, secret_search.ENVIRONMENT)
-        self._record_name_collisions()
-        self._record_public_text(subject, plan)
-        self.find_in_logs(logs)
-
+        logged_names = re.findall(r"\$\{(\w+)\}", read_head(self._required.run / LOG))  # a library may read them
+        names = {*re.findall(r"\w+", packed_text), *logged_names}
+        images = [service.get("image", "") for service in _services_of(subject).values()]  # the report names them
+        public_words = set(words_in(self._placeholders.secrets.in_source("\n".join([packed_text, *images]))))
         for file, variables in variables_by_file.items():
             if file in self._required.env_files or file in self._required.included:
-                lines = [self._stand_in_line(variable, file, subject) for variable in variables]
+                lines = [self._stand_in_line(variable, file, public_words) for variable in variables]
                 self.stand_ins[file] = STAND_IN_HEADER + "".join(lines)
             else:
                 self._leave_out(file, ENV_FILE_REASON)
-                self.variables |= {name: value for name, value, _ in variables if name in packed_words}
-        for name, value in environment.items():
-            if redact_value(self._secrets, name, value) != value:
-                self.variables[name] = value
+                self.variables |= {name: value for name, value, _ in variables if name in names}
+        for name in sorted(names & os.environ.keys()):
+            if any(secrets_of_variable(name, os.environ[name])):
+                self.variables[name] = os.environ[name]
+
+    def _add(self, secrets: Iterable[Found], source: str) -> None:
+        for name, value, spellings in secrets:
+            if not self._placeholders.is_harmless(value):
+                self._placeholders.add(name, value, source, spellings=spellings)
+
+    def _add_variables(self, variables: dict[str, str], source: str) -> None:
+        """Add those values that a replay will hardly need.  The others are settings, and stay out of the folder."""
+        self._add((Found(*named) for named in named_in_table(variables)), source)
+        for name, value in variables.items():
+            for secret in secrets_of_variable(name, value):
+                if looks_random(secret) and "://" not in secret:
+                    self._placeholders.add(name, secret, source)
+
+    def _search_withheld(self, packed_text: str) -> None:
+        """Add the secrets of the files that Git or Docker ignores.  They are not packed, but the logs may quote them.
+
+        Such a file may also be build output, with lines like `token: string`.  So a value that the packed files have,
+        too, counts only if it looks random.
+        """
+        withheld = self._required.privacy.withheld
+        named_first = sorted(withheld, key=lambda path: not withheld[path].is_named)
+        files = (file for path in named_first for file in (files_below(path) if path.is_dir() else [path]))
+        small_files = (file for file in files if file.is_file() and file.stat().st_size <= WITHHELD_BYTES_MAX)
+        for file in islice(small_files, WITHHELD_FILES_MAX):
+            text = read_head(file)
+            found = secrets_in_private(text, file.name) if "\0" not in text else ()
+            self._add(
+                (secret for secret in found if looks_random(secret.value) or secret.value not in packed_text), file.name
+            )
 
     def _env_files(self, subject: Subject) -> set[Path]:
         """Return the env files that the run may have read, including a .env that a tool loads without being told."""
@@ -152,7 +171,7 @@ class FileCopier:
             directories += [subject.file.parent, *(file.parent for file in subject.compose_files)]
         implicit = {file for directory in directories for file in directory.glob(".env") if file.is_file()}
         referenced = (*self._required.files, *self._required.privacy.withheld)
-        return implicit | {file for file in referenced if _ENV_FILE.fullmatch(file.name)} | self._required.env_files
+        return implicit | {file for file in referenced if is_env_file(file)} | self._required.env_files
 
     def _find_compose_secrets(self, subject: Subject) -> None:
         """Add the secrets of a compose project, and prepare a stand-in for each file in its `secrets`."""
@@ -163,18 +182,16 @@ class FileCopier:
             if "file" in entry:
                 file = Path(entry["file"])
                 content = read_head(file)
-                if value := content.strip():
-                    self._secrets.add_as_it_is(name, value, file.name)
-                    secret_search.find_in_private_file(self._secrets, content, file.name)
+                value = content.strip()
+                placeholder = self._placeholders.add(name, value, file.name) if value else ""
+                self._add(secrets_in_private(content, file.name), file.name)
                 if file.is_relative_to(self._base) and file.is_file():
-                    placeholder = self._secrets.found[value].placeholder if value else ""
                     self.stand_ins[file] = placeholder + content[len(content.rstrip()) :]
-                    self._secrets.replaced.add(value)
                 else:
                     self._leave_out(file, SECRET_FILE_REASON)
             elif variable := entry.get("environment"):
-                self._secrets.add(variable, entry.get("x-knhk-value", ""), secret_search.ENVIRONMENT)
-        self._secrets.find_in_table(config.get("services", {}), "the compose project")
+                self._add([Found(variable, entry.get(VALUE, ""))], ENVIRONMENT)
+        self._add((Found(*named) for named in named_in_table(_services_of(subject))), "the compose project")
 
     def _read_files(self, files: set[Path]) -> None:
         """Read the files, smallest first, and leave out those that exceed the size limits."""
@@ -195,61 +212,61 @@ class FileCopier:
         if has_key or _SECRET_FILE.fullmatch(file.name):
             self._leave_out(file, "it has a private key" if has_key else SECRET_FILE_REASON)
             if decoded.is_editable:
-                secret_search.find_in_private_file(self._secrets, decoded.text, file.name)
+                self._add(secrets_in_private(decoded.text, file.name), file.name)
         elif decoded.is_editable:
             self._texts[file] = decoded
-            secret_search.find_in_file(self._secrets, decoded.text, self.packed_path(file))
+            self._add(secrets_in(decoded.text, file.name), self.packed_path(file))
         else:
             self._binaries.append(file)
 
-    def _record_public_text(self, subject: Subject, plan: str) -> None:
-        texts = [
-            plan,
-            _MESSAGE_FATES,
-            *map(self.packed_path, self._required.files),
-            *(decoded.text for decoded in self._texts.values()),
-        ]
-        if subject.compose_project is not None:  # the report names the images, whose names may come from variables
-            texts += [service.get("image", "") for service in subject.compose_project.config["services"].values()]
-        self._public_text = self._redact("\n".join(texts), "", is_certain)
-        self._public_words = set(words_in(self._public_text))
-
-    def find_in_logs(self, logs: Sequence[Path]) -> None:
-        """Add the secrets that occur only in these logs."""
-        secret_search.find_in_logs(self._secrets, logs, self._public_words)
-        self._record_name_collisions()
-
-    def _record_name_collisions(self) -> None:
-        texts = {self.packed_path(file): "" for file in self._binaries}
-        texts |= {self.packed_path(file): text.text for file, text in self._texts.items()}
-        if self._secrets.found:
-            record_collisions(self._secrets, texts, self._plan)
-
-    def _redact(self, text: str, source: str, counts: Callable[[str, Hit], bool]) -> str:
-        """Return the redacted text of the file `source`.
-
-        If the text has only a piece of a secret, `counts(text, piece)` decides whether that piece is redacted.
-        """
-        return self._secrets.hidden(text, counts=counts, hits=hits_to_redact(self._secrets, text, source))
-
-    def _stand_in_line(self, variable: Variable, file: Path, subject: Subject) -> str:
+    def _stand_in_line(self, variable: Variable, file: Path, public_words: set[str]) -> str:
         """Return the line for one variable in the stand-in of an env file.
 
         The whole value is replaced by a placeholder, unless the folder reveals its words anyway.  In a file given to
         `--include`, only the secrets within a value are replaced.
         """
         name, value, raw_value = variable
-        redacted = redact_value(self._secrets, name, value)
-        # A password such as "admin" may also be an ordinary name in the project.  In ROLE=admin, it is that name.
-        if value in self._secrets.also_names and redacted == value:
-            return f"{name}={raw_value}\n"
-        if value not in self._secrets.found:
-            if file in self._required.included or reveals_nothing_new(redacted, self._public_words):
-                return f"{name}={self._redact(raw_value, '', lambda text, hit: True)}\n"
+        if value not in self._placeholders.found:
+            secrets = self._placeholders.secrets
+            if file in self._required.included or reveals_nothing_new(secrets.in_source(value), public_words):
+                return f"{name}={secrets.in_source(raw_value)}\n"
             self.masked.add(file)
-        self._secrets.add_as_it_is(name, value, file.name, spellings=_expanded_values(variable, subject))
-        self._secrets.replaced.add(value)
-        return f"{name}={self._secrets.found[value].placeholder}\n"
+        return f"{name}={self._placeholders.add(name, value, file.name)}\n"
+
+    def suspects(self) -> Iterator[Suspect]:
+        """Yield what may still be a secret in the files that will be packed."""
+        for file in sorted([*self._texts, *self._binaries]):
+            name = self.packed_path(file)
+            if any(looks_random(hit.secret) for hit in self._placeholders.secrets.finder.hits(name)):
+                yield Suspect(name, 0, "its name has a secret")
+            if file in self._texts:
+                yield from suspects_in(self._texts[file].text, name, self._placeholders)
+            elif not self._reason_to_leave_out(file):
+                yield from self._suspects_in_archive(file)
+
+    def _suspects_in_archive(self, file: Path) -> Iterator[Suspect]:
+        name = self.packed_path(file)
+        for member in members_of(file.read_bytes()):
+            decoded = decode_text(member.content)
+            inner_name = member.name or file.stem
+            if member.is_unreadable:
+                yield Suspect(name, 0, "an archive that could not be searched")
+            elif "\0" not in decoded.text:
+                for found in secrets_in(decoded.text, inner_name):
+                    if not self._placeholders.is_harmless(found.value):
+                        yield Suspect(name, 0, f"the value of {found.name} in {inner_name}", found.value)
+
+    def _reason_to_leave_out(self, file: Path) -> str:
+        """Return why a file that cannot be edited, such as an archive, must not be packed.  Return "" if it may be."""
+        for member in members_of(file.read_bytes()):
+            decoded = decode_text(member.content)
+            holder = f"{member.name} in it" if member.name else "it"
+            if decoded.is_editable and PRIVATE_KEY.search(decoded.text):
+                return f"{holder} has a private key"
+            hits = self._placeholders.secrets.finder.hits(decoded.text)
+            if any(hit.is_whole and (decoded.is_editable or not is_plain(hit.secret)) for hit in hits):
+                return f"{holder} has a secret, and cannot be edited"
+        return ""
 
     def _leave_out(self, file: Path, reason: str) -> None:
         self.left_out[self.display_path(file)] = reason
@@ -260,21 +277,21 @@ class FileCopier:
 
     def write_subject(self, folder: Path) -> None:
         """Write the subject's files into subject/ of the folder."""
+        secrets = self._placeholders.secrets
         for file, original in self._texts.items():
             text = original.text
             if file.suffix == ".toml":  # a subject file may have paths relative to its own directory
                 text = text.replace(f"{self._base}/", f"{os.path.relpath(self._base, file.parent)}/")
             if any(path.name and f"{path}/" in text for path in (self._base, Path.home())):
                 self.with_absolute_paths.append(self.packed_path(file))
-            self._write(folder, file, original.encode(self._redact(text, self.packed_path(file), is_certain)))
+            self._write(folder, file, original.encode(secrets.in_source(text)))
         for file, text in self.stand_ins.items():
             self._write(folder, file, text.encode(errors="surrogateescape"))
         for file in self._binaries:
-            content = file.read_bytes()
-            if reason := reason_to_leave_out(self._secrets, content):
+            if reason := self._reason_to_leave_out(file):
                 self._leave_out(file, reason)
             else:
-                self._write(folder, file, content)
+                self._write(folder, file, file.read_bytes())
         # A pyproject.toml marks the root of the project, from which adapters import.
         pyproject = folder / self.packed_path(self._required.root) / PYPROJECT
         if self.packed and not pyproject.exists():
@@ -298,50 +315,29 @@ class FileCopier:
 
         `knhk pack` tests the folder with a replay.  `trial_folder` is its path then, which the replay's logs contain.
         """
+        return self._secrets_of_logs().in_text(self._with_relative_paths(text, trial_folder))
+
+    def sanitize_json(self, line: bytes, trial_folder: Path | None = None) -> bytes:
+        """Like `sanitize`, for one JSON document.  Only strings are edited, so the structure stays the same."""
+        document = msgspec.json.decode(self._with_relative_paths(line.decode(errors="replace"), trial_folder))
+        return msgspec.json.encode(self._secrets_of_logs().in_data(document)) + b"\n"
+
+    def _secrets_of_logs(self) -> Secrets:
+        """A run that an earlier release has stored may have the secrets of the environment, too."""
+        if self._of_logs is None:
+            self._of_logs = Secrets({**known_secrets(self._plan).placeholders, **self._placeholders.by_spelling})
+        return self._of_logs
+
+    def _with_relative_paths(self, text: str, trial_folder: Path | None) -> str:
         replacements = {str(trial_folder): ""} if trial_folder else {}
         replacements |= {str(self._base): f"{SUBJECT}/", str(Path.home()): "~/"}
         for path, replacement in replacements.items():
             if path != "/":
-                text = re.sub(rf"(?<![\w./]){re.escape(path)}/", replacement, text)
-        return self._redact(text, "", self._is_private)
-
-    def _is_private(self, text: str, piece: Hit) -> bool:
-        """Return whether a piece of a secret should be redacted in a log.
-
-        A piece that the packed files contain anyway may be a name that the run needs, as "postgres16" is for the secret
-        "postgres16-admin".
-        """
-        return text[piece.start : piece.end] not in self._public_text
-
-    def sanitize_json(self, line: bytes, trial_folder: Path | None = None) -> bytes:
-        """Like `sanitize`, for one JSON document.  Only strings are edited, so the structure stays the same."""
-
-        def clean(value: Any, *, is_harness_data: bool) -> Any:
-            if isinstance(value, dict):
-                return dict(clean_field(key, item, is_harness_data=is_harness_data) for key, item in value.items())
-            if isinstance(value, list):
-                return [clean(item, is_harness_data=is_harness_data) for item in value]
-            return self.sanitize(value, trial_folder) if isinstance(value, str) else value
-
-        def clean_field(key: str, item: Any, *, is_harness_data: bool) -> tuple[str, Any]:
-            if is_harness_data and key in _HARNESS_FIELDS and isinstance(item, str) and _HARNESS_WORD.fullmatch(item):
-                return key, item
-            if isinstance(item, str) and item in self._secrets.also_names:
-                item = redact_value(self._secrets, key, item)
-            if not _HARNESS_WORD.fullmatch(key):
-                key = self.sanitize(key, trial_folder)
-            return key, clean(item, is_harness_data=is_harness_data and key not in ("value", "data"))
-
-        text = line.decode(errors="replace")
-        if not self._secrets.found and self.sanitize(text, trial_folder) == text:
-            return line
-        return msgspec.json.encode(clean(msgspec.json.decode(line), is_harness_data=True)) + b"\n"
+                text = re.sub(
+                    rf"(?:(?<![\w./])|(?<=\\[nt])){re.escape(path)}/", replacement, text
+                )  # also behind JSON's \n
+        return text
 
 
-def _expanded_values(variable: Variable, subject: Subject) -> list[str]:
-    """Return what the services get for a value with references or escapes.  Their logs have it in that form."""
-    if subject.compose_project is None or not re.search(r"[$\\]", variable.value):
-        return []
-    services = subject.compose_project.config["services"].values()
-    values = [service.get("environment", {}).get(variable.name) for service in services]
-    return [value.replace("$$", "$") for value in values if value]
+def _services_of(subject: Subject) -> Spec:
+    return dict(subject.compose_project.config.get("services", {})) if subject.compose_project else {}

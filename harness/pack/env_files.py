@@ -1,4 +1,4 @@
-"""Finds and parses the env files of a compose project, and decides which of their values may be packed.
+"""Finds the env files of a compose project, and decides which of their values may be packed.
 
 A project does not start without the files that its `env_file` keys name, but any value in them may be private.  So
 `copies` packs a *stand-in* for each: a file with the same variables, no comments, and placeholders for the values.
@@ -15,18 +15,13 @@ import re
 from collections.abc import Container, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
 
 import yaml
 
-from harness.pack.texts import read_head
+from harness.support.env_files import variables_in
+from harness.support.texts import read_head
 
 STAND_IN_HEADER = "# A stand-in for the sender's env file. Private values are replaced with placeholders.\n"
-_VARIABLE = re.compile(
-    r"""^[ \t]*(?:export[ \t]+)?(?P<name>[A-Za-z_][\w.-]*)[ \t]*[=:][ \t]*"""
-    r"""(?P<written>"(?P<double>(?:[^"\\]|\\.)*)"|'(?P<single>(?:[^'\\]|\\.)*)'|(?P<bare>.*?))[ \t]*(?:[ \t]#.*)?$""",
-    re.MULTILINE,
-)
 _REFERENCE = re.compile(r"\$(?:(\w+)|\{(\w+)(?::?-([^}]*)|:?\?[^}]*)?\})")
 """Matches `$NAME`, `${NAME}`, `${NAME:-default}` and `${NAME:?error}`."""
 _COMMON_SETTING = re.compile(
@@ -35,22 +30,6 @@ _COMMON_SETTING = re.compile(
     r"|local|default|utc|utf",
     re.IGNORECASE,
 )
-
-
-class Variable(NamedTuple):
-    name: str
-    value: str
-    raw_value: str
-    """The value as the file has it, with any quotes."""
-
-
-def variables_in(file: Path) -> list[Variable]:
-    """Parse an env file as Compose does, but without expanding references and escapes."""
-    text = re.sub(r"\r\n?", "\n", read_head(file))
-    return [
-        Variable(match["name"], match["double"] or match["single"] or match["bare"] or "", match["written"])
-        for match in _VARIABLE.finditer(text)
-    ]
 
 
 def env_files_of(compose_files: Iterable[Path], project_directory: Path) -> set[Path]:

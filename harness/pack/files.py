@@ -66,6 +66,7 @@ class RequiredFiles:
         self, plan: Plan, subject: Subject, programs: Sequence[ProgramEntry], run: Path, included: Sequence[Path] = ()
     ) -> None:
         self.root = root_of(subject.file.parent if subject.file else Path())
+        self.run = run
         self.files: dict[Path, None] = {}
         """The required files, as an ordered set."""
         self.moved: dict[Path, Path] = {}

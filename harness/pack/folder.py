@@ -10,6 +10,7 @@ renamed at the end.  So an error or an interrupt never leaves a partial folder, 
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import sys
 from collections.abc import Iterator, Sequence
@@ -23,15 +24,16 @@ from msgspec.structs import replace
 from checkers.history import Header, read_header
 from harness.backends.containers.compose.program import build_for
 from harness.backends.registry import has_virtual_time
+from harness.backends.simulator.messages import Messages
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import targets
 from harness.pack.asked_version import with_version
 from harness.pack.contents import Contents
 from harness.pack.copies import FileCopier
+from harness.pack.decisions import Decisions
 from harness.pack.files import RequiredFiles
-from harness.pack.final_scan import list_possible_secrets, redact_remaining
-from harness.pack.name_collisions import redact_value
 from harness.pack.other_builds import other_builds
+from harness.pack.placeholders import Placeholders, Secret
 from harness.pack.readme import readme
 from harness.pack.trial import RUN_DIRECTORY, Trial, run_trial
 from harness.plan.campaign import Expect
@@ -40,7 +42,7 @@ from harness.plan.stored_plan import read_plan
 from harness.report.run_page import HERE, run_page
 from harness.report.stored import read_run
 from harness.run.programs.commands import start_commands
-from harness.run.programs.record import installed_package, programs_on, secrets_in
+from harness.run.programs.record import installed_package, programs_on
 from harness.run.records.packed import PACK, PAGE, README, Packed
 from harness.run.records.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, read_verdict
 from harness.run.records.versions import versions
@@ -50,6 +52,7 @@ from harness.subjects.compose.builds import builders
 from harness.support.errors import BadInput, require
 from harness.support.output import say
 from harness.support.packed_files import digests_of
+from harness.support.texts import read_head
 
 TRIES_BUDGET_S = 60.0
 """How long the trial replay may spend on counting how many other seeds reproduce the failure."""
@@ -57,17 +60,18 @@ RUN_BYTES_MAX = 512 << 20
 """The maximum size of the history and the logs together."""
 
 
-def write_folder(run: Path, folder: Path, included: Sequence[Path] = ()) -> Contents:
+def write_folder(run: Path, folder: Path, included: Sequence[Path], decisions: Decisions) -> Contents:
     """Pack `run` into the new `folder`.  If the run was shrunk, pack the smallest failing run that was found instead.
 
-    `included` has the paths that may be packed even if Git ignores them.  Raises BadInput.
+    `included` has the paths that may be packed even if Git ignores them.  Raises BadInput, and Undecided if
+    `decisions` leave a possible secret open.
     """
     require(not os.path.lexists(folder), str(folder), "", "exists, and pack overwrites nothing; name a new folder")
     smallest = stored_smallest(run)
     packer = _Packer(smallest.path if smallest and smallest.path else run, included)
     try:
         with _atomic_directory(folder) as draft, TemporaryDirectory(prefix="knhk-pack-") as scratch:
-            return packer.write(draft, Path(scratch), folder.name)
+            return packer.write(draft, Path(scratch), folder.name, decisions)
     except OSError as error:
         raise BadInput(str(folder), "", f"cannot be written: {error}") from None
 
@@ -104,8 +108,9 @@ class _Packer:
         self._stored_programs = read_header(run / HISTORY).programs
         self._build_problem = self._build_images()
         self._programs = programs_on(self._target.backend, plan, subject)
-        self._secrets = secrets_in(subject, start_commands(subject, plan.cluster.nodes))
-        self._secrets.find_in_table({"plan": msgspec.to_builtins([*plan.faults, *plan.checks])}, PLAN)
+        program_names = [Path(command.words[0]).name for command in start_commands(subject, plan.cluster.nodes)]
+        # These words are never secrets, even as the value of a "token": etcd's token is only the name of its cluster.
+        self._placeholders = Placeholders(public=[subject.name, "cluster", *subject.types, *program_names])
         self._plan = plan
 
     def _build_images(self) -> str:
@@ -117,30 +122,29 @@ class _Packer:
                 return str(error)
         return ""
 
-    def write(self, folder: Path, scratch: Path, name: str) -> Contents:
+    def write(self, folder: Path, scratch: Path, name: str, decisions: Decisions) -> Contents:
         """Fill `folder`, which will be renamed to `name`.  The trial replay stores its run in `scratch`."""
         subject = self._target.subject
         required = RequiredFiles(self._plan, subject, self._programs, self._run, self._included)
         plan_text = encode_plan(self._plan).decode()
-        copier = self._copier = FileCopier(required, subject, self._secrets, _run_files(self._run), plan_text)
+        copier = self._copier = FileCopier(required, subject, self._placeholders, plan_text)
+        decisions.apply(copier.suspects(), self._placeholders)
         copier.write_subject(folder)
         self._python_path = tuple(map(copier.packed_path, required.python_path))
         self._copy_run(self._run, folder)
         _write_json(folder / PACK, Packed())  # marks the folder as packed for the trial; it is rewritten below
 
-        variables = {name: redact_value(self._secrets, name, value) for name, value in copier.variables.items()}
+        variables = {name: self._placeholders.in_variable(value) for name, value in copier.variables.items()}
         trial = self._run_trial(folder, scratch, variables)
 
-        deleted = redact_remaining(folder, sorted(filter(Path.is_file, folder.rglob("*"))), self._secrets)
-        files = [file for file in copier.packed if file not in deleted]
-        packed = self._metadata(folder, trial, files)
+        packed = self._metadata(folder, trial, copier.packed)
         _write_json(folder / PACK, packed)
 
         withheld = {path: why for path, why in required.privacy.withheld.items() if copier.is_missing(path)}
         # Withheld files are those that were kept out as private, for example because Git ignores them.  The report
         # names only those that the packed code names anyway.
         withheld_by_name = {copier.display_path(path): why.reason for path, why in withheld.items() if why.is_named}
-        # A value without a placeholder comes from an env file that was left out, and may still be private.
+        # A value without a placeholder comes from the environment or from an env file, and may still be private.
         exports = {name: value if value != copier.variables[name] else None for name, value in variables.items()}
         installed_programs = (program.file for program in self._programs if program.on_path)
         outside = {*map(str, required.outside), *filter(copier.is_mentioned, installed_programs)}
@@ -149,9 +153,9 @@ class _Packer:
             packed=packed,
             anomalies=self._anomalies,
             subject=subject,
-            files=files,
-            left_out=copier.left_out | withheld_by_name | deleted,
-            secrets=[secret for value, secret in self._secrets.found.items() if value in self._secrets.replaced],
+            files=copier.packed,
+            left_out=copier.left_out | withheld_by_name,
+            secrets=self._secrets_in(folder, variables),
             variables={**exports, **self._compose_name_variable()},
             packages=list(filter(None, map(installed_package, sorted(required.packages)))),
             outside=sorted(map(copier.sanitize, outside)),
@@ -163,7 +167,14 @@ class _Packer:
             withheld=withheld,
         )
         self._write_reports(folder, contents)
-        return contents._replace(possible_secrets=tuple(list_possible_secrets(folder, self._secrets)))
+        return contents
+
+    def _secrets_in(self, folder: Path, variables: dict[str, str]) -> list[Secret]:
+        """Return the secrets whose placeholders the recipient will meet."""
+        files = filter(Path.is_file, folder.rglob("*"))
+        text = "\n".join([*variables.values(), *map(read_head, files)])
+        found = self._placeholders.found.values()
+        return [secret for secret in found if re.search(rf"{re.escape(secret.placeholder)}(?!\d)", text)]
 
     def _run_trial(self, folder: Path, scratch: Path, variables: dict[str, str]) -> Trial:
         """Replay a simulated run from the folder.  If that reproduces the failure, pack the new run instead."""
@@ -174,7 +185,6 @@ class _Packer:
         if trial.trace_hash is not None:
             for file in _run_files(folder):
                 file.unlink()
-            self._copier.find_in_logs(_run_files(scratch / RUN_DIRECTORY))
             self._copy_run(scratch / RUN_DIRECTORY, folder)
         return trial
 
@@ -196,7 +206,6 @@ class _Packer:
             stored = read_run(HERE)
             Path(PAGE).write_text(run_page(stored), encoding="utf-8")
             Path(README).write_text(readme(stored, contents), encoding="utf-8")
-        redact_remaining(folder, [folder / PAGE, folder / README], self._secrets)
 
     def _copy_run(self, run: Path, folder: Path) -> None:
         """Copy a run's plan, history, verdict and logs into the folder, without secrets and the sender's paths."""
@@ -212,7 +221,13 @@ class _Packer:
     def _sanitized_lines(self, file: Path, plan: Plan, folder: Path) -> Iterator[bytes]:
         """Yield the content of a run's file for the folder.  A history gets a new header, and no truncated line."""
         with file.open("rb") as stream:
-            if file.suffix == ".json":
+            if file.name == MESSAGES:  # its labels are text, which only their field's name tells
+                messages = msgspec.json.decode(stream.read(), type=Messages)
+                labelled = [
+                    replace(message, label=self._copier.sanitize(message.label)) for message in messages.messages
+                ]
+                yield self._copier.sanitize_json(msgspec.json.encode(replace(messages, messages=labelled)), folder)
+            elif file.suffix == ".json":
                 yield self._copier.sanitize_json(stream.read(), folder)
             elif file.name == HISTORY:
                 stream.readline()

@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 from pathspec import GitIgnoreSpec, Pattern
 
-from harness.pack.texts import read_head
+from harness.support.texts import read_head
 
 GIT_TIMEOUT_S = 30
 

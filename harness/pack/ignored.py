@@ -19,7 +19,7 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from harness.pack.gitignore import Rule, exclude_files, parse_rules
-from harness.pack.texts import decode_text
+from harness.support.texts import decode_text
 
 
 class _IgnoreFile(NamedTuple):

@@ -189,7 +189,7 @@ def _reproduce_section(header: Header, contents: Contents) -> Iterator[str]:
             f"needs a real value, replace the placeholder in all files of {SUBJECT}/ and in the variables above."
         )
     if None in contents.variables.values():
-        yield "Each VALUE comes from an env file that was left out. Ask the sender for it."
+        yield "Each VALUE comes from the sender's environment or from an env file. Ask the sender for it."
     if machine := header.versions.get("machine"):
         yield f"The sender's machine: {_escape(machine)}."
 

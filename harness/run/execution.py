@@ -75,6 +75,7 @@ from harness.support.activity import doing, working_on
 from harness.support.errors import BadInput, CannotFollow, FailedStart, HostError, NotReady, RunBroken
 from harness.support.named import search_in
 from harness.support.output import say
+from harness.support.redaction import known_secrets, redacted_prints
 
 
 @dataclass(frozen=True)
@@ -224,7 +225,7 @@ def execute(
         healed=healed,
     )
     run_once = partial(_execute, plan, backend, subject, directory, options)
-    with working_on(f"{plan.campaign} on {backend}"), charged_run() as charge:
+    with working_on(f"{plan.campaign} on {backend}"), charged_run() as charge, redacted_prints():
         try:
             result = run_once()
         except SparesDiffer:  # a cache of imported modules may have changed the run, and is now switched off
@@ -330,7 +331,7 @@ def _execute(
     if directory is not None:
         directory.write_histogram_logs(observation_named(plan.adapter).logs(recorder.history.events))
         if messages is not None and verdict.validity == "invalid":  # only such a run has a sequence diagram
-            directory.write_messages(storable(messages))
+            directory.write_messages(storable(known_secrets().in_data(messages)))
         directory.write_latency_log(latency_log(recorder.history))
         directory.write_log(log_lines(recorder.history))
         directory.write_trace_hash(verdict, cluster.trace_hash())

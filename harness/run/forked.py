@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, get_args
 
 from msgspec.structs import astuple
 
-from checkers.history import Event, History
+from checkers.history import Event, Header, History
 from faults.kinds.custom import Custom
 from harness.backends.backend import Backend
 from harness.backends.simulator.forked.proxy import ForkedBackend
@@ -115,6 +115,9 @@ class _ForwardingRecorder(Recorder):
         super().__init__(history_so_far.header)
         self.history.events.extend(history_so_far.events)
         self._forward = forward
+
+    def _secrets_of(self, header: Header) -> None:
+        """The parent redacts."""
 
     def append(self, event: Event) -> None:
         # Forward first, so that it is the parent that raises HistoryFull and reports it.

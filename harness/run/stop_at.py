@@ -28,7 +28,9 @@ from harness.run.execution import import_code
 from harness.run.forked import run_plan
 from harness.run.records.header import header_for
 from harness.run.records.recorder import HistoryFull, Recorder
+from harness.support import confined
 from harness.support.errors import LOG_FOLLOWS, FailedStart, HostError, RunBroken
+from harness.support.redaction import known_secrets, redacted_prints
 
 
 class Inspection(NamedTuple):
@@ -66,14 +68,18 @@ def inspect_run(plan: Plan, where: RunTarget, look: Look, *, goes_on: bool = Fal
     views: list[View] = []
 
     def on_view(view: View) -> None:
-        views.append(view)
+        secrets = known_secrets()
+        for file in confined.files(look.folder):
+            secrets.in_file(look.folder / file)
+        views.append(secrets.in_data(view))
         if not goes_on:
             raise _Stop
 
     cluster.look_at(look, on_view)
     problem = ""
     try:
-        run_plan(runnable, cluster, recorder, obstacles_to=partial(fault_obstacles, plan, backend, subject))
+        with redacted_prints():
+            run_plan(runnable, cluster, recorder, obstacles_to=partial(fault_obstacles, plan, backend, subject))
     except _Stop:
         return Inspection(recorder.history, views[0], look.at_ns, views[0].trace_hash)
     except (FailedStart, HistoryFull, RunBroken) as error:

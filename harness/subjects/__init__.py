@@ -5,6 +5,7 @@
     claims.py        one row for each claim: when a file makes it, its short runs, and the evidence that counts
     decisions.py     gives each kind's answer about its decisions one form
     restart_policy.py, exit_advice.py   the key `restart`, and where a failure says that it is missing
+    secrets.py       the secrets of a subject's env files and options
     start_turns.py   the order of nodes that start in turn
 
     adapter/         hosts an adapter.  That word means only the user's file that starts a server or an asyncio program

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 
@@ -64,6 +64,7 @@ from harness.subjects.quorum import QuorumClaim
 from harness.subjects.restart_policy import RestartPolicy, check_restart, policy_named
 from harness.subjects.roles import ONLY_ROLE, RoleTable, check_roles, numbered
 from harness.subjects.sans_io.node_class import load_class
+from harness.subjects.secrets import remember_secrets
 from harness.subjects.tick_budgets import TickBudgets, check_tick_budgets
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, search_in
@@ -385,6 +386,7 @@ def read_subject(path: Path | None) -> Subject:
     require(bool(subject.compose) or not subject.jobs, source, "jobs", "is for compose, and there is none")
     check_restart(subject.restart, source, "restart")
     subject = _with_roles(subject, source)
+    remember_secrets_of(subject)  # before any code of the user is imported, because that may print
     require(bool(subject.types or subject.adapter), source, "types", "names none")
     require(bool(subject.transports), source, "transports", "names none")
     for index, name in enumerate(subject.types):
@@ -427,6 +429,14 @@ def read_subject(path: Path | None) -> Subject:
     if not any(CONFIG in one for one in subject.command):
         raise BadInput(source, "command", f"does not say where {CONFIG} goes")
     return subject
+
+
+def remember_secrets_of(subject: Subject, commands: Sequence[Mapping[str, Any]] = ()) -> None:
+    """Have the subject's secrets redacted from now on.  `commands` has the words and variables of its adapter."""
+    if subject.file is not None:
+        settings = {"options": subject.options, "own": subject.command or subject.maelstrom_command, "given": commands}
+        compose = subject.compose_project.config if subject.compose_project else {}
+        remember_secrets([subject.file, *subject.adapter_files, *subject.compose_files], settings, compose)
 
 
 def _check_consistency(subject: Subject, source: str) -> None:

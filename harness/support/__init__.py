@@ -6,7 +6,7 @@ output.py             prints lines that may have text from files and from nodes
 progress.py           shows progress, and activity.py names work that reports none
 places.py             where our own files are
 last_words.py         finds the fatal line in the output of a crashed program
-secret_values.py      finds secrets by their names.  secret_forms.py finds their encodings and pieces
+redaction.py          replaces secrets.  secret_forms.py finds their encodings, and secret_names.py guesses further ones
 engine_choice.py      finds the Docker engine
 container_limits.py   finds the limit that refuses a run, if the harness itself is in a container
 """

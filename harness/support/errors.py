@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from harness.support.redaction import redact
 from harness.support.toml_file import TomlFile
 
 EXIT_VALID = 0
@@ -29,7 +30,7 @@ class HostError(Exception):
 
     def as_bad_input(self, campaign: str, backend: str) -> BadInput:
         error = NotStarted(campaign, f"backend {backend}", str(self))
-        error.__notes__ = getattr(self, "__notes__", [])
+        error.__notes__ = list(map(redact, getattr(self, "__notes__", [])))
         return error
 
 
@@ -95,7 +96,7 @@ class OperationFailed(Exception):
     """A node did not answer ok.  `outcome` is "fail" if the operation had no effect, and "info" if it may have one."""
 
     def __init__(self, message: str, outcome: str = "info") -> None:
-        super().__init__(message)
+        super().__init__(redact(message))
         self.outcome = outcome
 
 
@@ -110,7 +111,7 @@ class BadInput(Exception):
     """
 
     def __init__(self, source: str, place: str, problem: str) -> None:
-        problem = _storable(problem)
+        problem = _storable(redact(problem))
         position, explained = source.explain(place, problem) if isinstance(source, TomlFile) else ("", problem)
         parts = [part for part in (source, position, place, " ".join(explained.split())) if part]
         super().__init__(_storable(": ".join(parts)))

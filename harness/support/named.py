@@ -15,6 +15,7 @@ from types import ModuleType
 
 from harness.support.errors import BadInput
 from harness.support.frames import deepest_frame
+from harness.support.redaction import redacted_prints
 from harness.support.runner_directories import RUNNER_VARIABLE
 from knhk_hidden import SHARED, our_names, user_names
 
@@ -80,7 +81,7 @@ def _import(module_name: str, name: str) -> ModuleType:
     elif module_name in sys.modules:
         return importlib.import_module(module_name)
     importlib.invalidate_caches()
-    with user_names():
+    with user_names(), redacted_prints():
         return importlib.import_module(module_name)
 
 

@@ -14,7 +14,7 @@ import html
 import json
 import re
 from base64 import b64encode
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import NamedTuple
 from urllib.parse import quote, quote_plus
@@ -22,6 +22,7 @@ from urllib.parse import quote, quote_plus
 ANCHOR = 6
 PIECE, RANDOM_PIECE = 12, 8
 """So many bytes of a secret give it away, even without a sign that they were cut off."""
+SECRET_MAX = 4096
 CUTS = ("...", "…", "***")
 _TO_URL_SAFE = str.maketrans("+/", "-_")
 
@@ -40,7 +41,8 @@ class Hit(NamedTuple):
     is_whole: bool
 
 
-def forms_of(spelling: str, secret: str) -> list[Form]:
+def forms_of(secret: str) -> list[Form]:
+    spelling = secret[:SECRET_MAX]
     raw = spelling.encode(errors="surrogateescape")
     in_json = json.dumps(spelling)[1:-1]
     in_url = quote(raw, safe="")
@@ -81,19 +83,14 @@ def _in_base64(raw: bytes) -> Iterator[str]:
 
 
 class Finder:
-    """`spellings` has the secret that each text stands for."""
-
-    def __init__(self, spellings: Mapping[str, str]) -> None:
+    def __init__(self, secrets: Iterable[str]) -> None:
         self._anchors: dict[str, list[tuple[Form, int]]] = {}
-        for spelling, secret in spellings.items():
-            for form in forms_of(spelling, secret):
+        for secret in secrets:
+            for form in forms_of(secret):
                 last = max(0, len(form.text) - ANCHOR)
                 for offset in (*range(0, last, ANCHOR), last):
                     self._anchors.setdefault(form.text[offset : offset + ANCHOR], []).append((form, offset))
         self._pattern = re.compile(_any_of(sorted(self._anchors)) if self._anchors else "(?!)")
-
-    def may_have(self, text: str) -> bool:
-        return self._pattern.search(text) is not None
 
     def hits(self, text: str) -> Iterator[Hit]:
         """Yield the whole forms and the telling pieces.  They may overlap."""
@@ -140,12 +137,14 @@ def _is_no_part_of_a_word(text: str, start: int, end: int, form: Form) -> bool:
 def _is_telling(text: str, start: int, end: int, form: Form) -> bool:
     piece = text[start:end]
     size = len(piece) / form.width
+    if "://" in form.secret or len(set(piece)) < 4:  # any log has pieces of URLs, and rows of zeros
+        return False
     if text.startswith(CUTS, end) or text.endswith(CUTS, 0, start):
         return size >= ANCHOR
-    if len(set(piece)) < 4:  # a row of zeros stands in many texts
-        return False
     is_mixed = any(map(str.isdigit, piece)) and any(map(str.isalpha, piece))
-    return size >= (RANDOM_PIECE if is_mixed or form.width > 1 else PIECE)
+    if is_mixed or form.width > 1:
+        return size >= RANDOM_PIECE
+    return size >= PIECE and end == len(text)  # a limit of length may have cut the text here
 
 
 def _any_of(words: Iterable[str]) -> str:

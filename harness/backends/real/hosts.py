@@ -33,6 +33,7 @@ from harness.backends.backend import Answer, Op
 from harness.backends.real.machines import Machines
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
+from harness.support.redaction import known_secrets
 
 BYZANTINE_MODULE = "faults.byzantine"
 """The Python module that runs in place of the subject on a Byzantine node."""
@@ -357,7 +358,7 @@ def proxy_name(source: int, target: int) -> str:
 
 
 def keep_file(source: Path, target: Path) -> None:
-    """Copy a node's file into the run's artifacts.  Skip sockets and symlinks.
+    """Copy a node's file into the run's artifacts, without its secrets.  Skip sockets and symlinks.
 
     If the copy fails, write the reason into TARGET.not-kept.
     """
@@ -365,8 +366,10 @@ def keep_file(source: Path, target: Path) -> None:
         if source.is_file() and not source.is_symlink():
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(source, target)
+            known_secrets().in_file(target)
     except OSError as error:
         with suppress(OSError):
+            target.unlink(missing_ok=True)
             target.parent.mkdir(parents=True, exist_ok=True)
             (target.parent / f"{target.name}.not-kept").write_text(f"{error.strerror}\n")
 

@@ -1,10 +1,11 @@
-"""Prints one step of `check-subject`."""
+"""Prints one step of `check-subject`.  No recorder stands between its probes and the nodes, so this module redacts."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
 from harness.support.output import record, say
+from harness.support.redaction import redact
 
 
 class Note(str):
@@ -28,12 +29,12 @@ def say_step(label: str, findings: Sequence[str], seen: str | None = None) -> No
     violations = _violations(findings)
     result = "FAILED" if violations else "ok"
     lines = [f"    {line}" for line in (*violations, *(f"note: {note}" for note in _notes(findings)))]
-    say(f"{result:8}{label:20}  {seen or ''}".rstrip(), *lines)
+    say(f"{result:8}{label:20}  {redact(seen or '')}".rstrip(), *lines)
 
 
 def _violations(findings: Sequence[str]) -> list[str]:
-    return [finding for finding in findings if not isinstance(finding, Note)]
+    return [redact(finding) for finding in findings if not isinstance(finding, Note)]
 
 
 def _notes(findings: Sequence[str]) -> list[str]:
-    return [str(finding) for finding in findings if isinstance(finding, Note)]
+    return [redact(str(finding)) for finding in findings if isinstance(finding, Note)]

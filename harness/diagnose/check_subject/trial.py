@@ -11,6 +11,7 @@ from faults.roles import loaded
 from harness.api.cluster import Cluster
 from harness.plan.workloads.workload import Shares, Workload
 from harness.support.errors import OperationFailed
+from harness.support.redaction import known_secrets
 
 WAIT_S = 10.0
 """The longest wait for a write to show, or for a failover, unless the subject's `deadline_s` is longer."""
@@ -72,7 +73,8 @@ class Trial:
         """Without an item, the action is a question to the node."""
         name, type = (item.name, item.type) if item else ("", None)
         try:
-            return Reply("ok", self.cluster[node].invoke(action, value, object=name, type=type))
+            result = self.cluster[node].invoke(action, value, object=name, type=type)
+            return Reply("ok", known_secrets().in_data(result))
         except OperationFailed as error:
             return Reply(error.outcome, str(error))
 

@@ -30,10 +30,10 @@ from harness.run.programs.commands import StartCommand, first_node_of_each_role,
 from harness.run.programs.images import image_names, images_on
 from harness.run.programs.imports import imports_of, locate_package
 from harness.subjects.own_code import class_modules
-from harness.subjects.subject import Subject, previous_of
+from harness.subjects.subject import Subject, previous_of, remember_secrets_of
 from harness.support.errors import BadInput, HostError
 from harness.support.named import root_of
-from harness.support.secret_values import Secrets
+from harness.support.redaction import redact
 
 CODE_SUFFIXES = (
     ".class", ".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".dll", ".exs", ".beam", ".clj", ".lua", ".php", ".pl", ".sh",
@@ -68,26 +68,11 @@ def subject_versions(plan: Plan, subject: Subject) -> list[Subject]:
     return versions
 
 
-def secrets_in(subject: Subject, commands: Sequence[StartCommand]) -> Secrets:
-    """Return the secrets in the subject's options, and in the arguments and the environment of these commands."""
-    program_names = [Path(command.words[0]).name for command in commands]
-    # These words are never secrets, even as the value of a "token": etcd's token is only the name of its cluster.
-    secrets = Secrets(public=[subject.name, "cluster", *subject.types, *program_names])
-    file_name = subject.file.name if subject.file else ""
-    secrets.find_in_table(subject.options, file_name)
-    for path, values in subject.option_choices:
-        for value in values:
-            secrets.find_in_table({path[-1]: value}, file_name)
-    for command in commands:
-        secrets.find_in_table(command.environment, "the adapter's environment")
-        secrets.find_in_command(command.words, "a node's command")
-    return secrets
-
-
 def _programs_of_subject(plan: Plan, subject: Subject, backend: str) -> Iterator[ProgramEntry]:
     """Yield the programs of one version of a subject, perhaps with duplicates."""
     assert subject.file is not None
     commands = start_commands(subject, plan.cluster.nodes)
+    remember_secrets_of(subject, [command._asdict() for command in commands])
     images = image_names(subject, backend)
     if subject.compose_project is not None:
         yield from images_on(backend, images)
@@ -97,7 +82,7 @@ def _programs_of_subject(plan: Plan, subject: Subject, backend: str) -> Iterator
             if "build" in spec:  # also hash the sources, because older runs have only those to compare with
                 yield from _directory_program(Path(spec["build"]["context"]), ("",))
     elif images:
-        words = _redacted_words(commands[0], subject) if commands else ()
+        words = tuple(map(redact, commands[0].words)) if commands else ()
         yield from (replace(image, command=words) for image in images_on(backend, images))
     elif commands:
         for command in commands:
@@ -114,20 +99,13 @@ def import_directories(adapter: Path) -> list[Path]:
     return [adapter.parent, root_of(adapter.parent)]
 
 
-def _redacted_words(command: StartCommand, subject: Subject) -> tuple[str, ...]:
-    """Return the command with its secrets redacted.  Stored runs are often published, for example as CI artifacts."""
-    secrets = secrets_in(subject, [command])
-    secrets.find_in_table(os.environ, "the environment")
-    return tuple(map(secrets.hidden, command.words))
-
-
 def _programs_of_command(command: StartCommand, subject: Subject) -> Iterator[ProgramEntry]:
     """Yield the executables that a command starts, and then the code that its arguments and variables name."""
     words = list(command.words)
     if Path(words[0]).name in LAUNCHERS and words[1:2] == ["-c"]:  # look inside `sh -c "..."`
         with suppress(ValueError, IndexError):
             words[1:3] = shlex.split(words[2])
-    yield from _executables(words, subject, _redacted_words(command, subject))
+    yield from _executables(words, subject, tuple(map(redact, command.words)))
     paths = paths_in(command, subject)
     for path in paths:
         if path.is_dir():

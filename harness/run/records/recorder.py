@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, TextIO
 
+import msgspec
+
 from checkers.evidence.excuses import Excuses
 from checkers.history import (
     Block,
@@ -34,6 +36,7 @@ from faults.kinds import kind_of
 from faults.kinds.pause import Pause
 from faults.planned import PlannedFault
 from harness.plan.custom import workload_of
+from harness.support.redaction import Secrets, known_secrets
 
 EVENTS_MAX = 20_000_000
 
@@ -59,6 +62,13 @@ def fault_entry(planned: PlannedFault) -> FaultEntry:
     return FaultEntry(id=planned.id, fault=kind_of(fault), required=planned.required, what=planned.what, **fields)
 
 
+def _may_have_text(event: Event) -> bool:
+    """Most events are operations with a number, and to copy each would slow down the simulator."""
+    if not isinstance(event, Invoke | Complete):
+        return True
+    return not isinstance(event.value, int | None) or (type(event) is Complete and event.error is not None)
+
+
 class Recorder:
     """Appends the events of a run to `history`, and writes them to `stream` if there is one.
 
@@ -71,6 +81,7 @@ class Recorder:
 
     def __init__(self, header: Header, stream: TextIO | None = None, healed: Callable[[], None] | None = None) -> None:
         self._healed = healed
+        self._secrets = self._secrets_of(header)
         self.history = History(header=header, events=[], torn=None)
         self._events: list[Event] = self.history.events
         self.unwritten: str | None = None
@@ -84,6 +95,12 @@ class Recorder:
         self.last_phase: Phase | None = None
         self.answered_late_at: int | None = None
         """When a request of a client last succeeded after its timeout.  The history has no event for that."""
+
+    def _secrets_of(self, header: Header) -> Secrets | None:
+        """The reference mesh runs no code of the user's.  A text of the plan must stay, or no checker would know it."""
+        if header.subject is None or not header.subject.file:
+            return None
+        return known_secrets(published=msgspec.json.encode([header.plan, header.nodes]).decode())
 
     def record(self, event: Event) -> None:
         """Append an event, usually the invocation or the completion of an operation.
@@ -145,10 +162,12 @@ class Recorder:
     def append(self, event: Event) -> None:
         """Append an event that is already in its stored form.
 
-        Only lone surrogates in its texts are escaped, as UTF-8 cannot hold them.
+        Its secrets are redacted, and its lone surrogates are escaped, as UTF-8 cannot hold them.
         """
         if len(self._events) >= EVENTS_MAX:
             raise HistoryFull(f"a history holds at most {EVENTS_MAX} events")
+        if self._secrets is not None and _may_have_text(event):
+            event = self._secrets.in_data(event)
         event = storable(event)
         self._events.append(event)
         if type(event) is NodeEvent:

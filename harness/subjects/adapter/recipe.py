@@ -15,6 +15,7 @@ from harness.subjects.adapter.adapter import Host, WrongAdapter, load_adapter
 from harness.subjects.adapter.addresses import for_set_up, former_addresses, with_present_address
 from harness.support import confined
 from harness.support.named import describe, root_of
+from harness.support.redaction import redacted_prints
 from knhk_hidden import user_names
 
 
@@ -74,7 +75,7 @@ class Recipe(Functions):
     """The functions of the adapter in `file`.  Everything here raises WrongAdapter."""
 
     def __init__(self, file: Path, *, needs_command: bool = True) -> None:
-        with user_names(file.parent, root_of(file.parent)):
+        with user_names(file.parent, root_of(file.parent)), redacted_prints():
             super().__init__(load_adapter(file))
         if not needs_command:
             return
@@ -83,6 +84,10 @@ class Recipe(Functions):
             remedy += ", beside the key that names this adapter"
             raise WrongAdapter(f"{self._name} was taken for a server's adapter, but has no command(node); {remedy}")
         self._require("command", "def command(node) or a def start(node)")
+
+    def _call(self, name: str, argument: object) -> Any:
+        with redacted_prints():
+            return super()._call(name, argument)
 
     def _require(self, name: str, form: str) -> None:
         try:

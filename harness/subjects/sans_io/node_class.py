@@ -28,6 +28,7 @@ from harness.subjects.sans_io.watchdog.detect import watch_calls_of
 from harness.subjects.sans_io.watchdog.interrupt import Hung, guarded
 from harness.support.errors import BadInput
 from harness.support.named import describe
+from harness.support.redaction import redacted_prints
 from knhk_hidden import user_names
 
 CALLS = ("start", "receive", "timer", "persisted", "submit")
@@ -60,7 +61,7 @@ def load_class(python: str, directory: Path) -> type:
         sys.path.append(str(directory))
         importlib.invalidate_caches()
     try:
-        with user_names(directory):
+        with user_names(directory), redacted_prints():
             module = guarded(lambda: _import(module_name))
     except Hung as error:
         raise refuse(str(error)) from None

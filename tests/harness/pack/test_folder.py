@@ -14,10 +14,10 @@ from harness.cli.parser import main
 from harness.pack import copies, folder
 from harness.pack.copies import FileCopier
 from harness.pack.files import RequiredFiles
+from harness.pack.placeholders import Placeholders
 from harness.plan.stored_plan import read_plan
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
-from harness.support.secret_values import Secrets
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 
 BUG = Path("bug")
@@ -222,7 +222,7 @@ def test_a_compose_project_keeps_its_build_and_loses_its_secrets(project, tmp_pa
         if "docker compose" not in str(error):
             raise
         pytest.skip(str(error))
-    copier = FileCopier(RequiredFiles(plan, subject, [], Path("store")), subject, Secrets())
+    copier = FileCopier(RequiredFiles(plan, subject, [], Path("store")), subject, Placeholders())
     copier.write_subject(tmp_path / "bug")
     files = files_in(tmp_path / "bug" / "subject" / "test")
     stand_ins = {"variables", "db.txt"}
@@ -272,7 +272,7 @@ def test_a_folder_that_lacks_a_file_says_so(project, monkeypatch, capsys):
     output = capsys.readouterr().out
     assert "subject/ids/counting.py: it has" in output and "did not reproduce the failure" in output
     assert "**Warning:**" in (BUG / "README.md").read_text()
-    assert files_in(BUG)["verdict.json"] == stored["verdict.json"]
+    assert json.loads(files_in(BUG)["verdict.json"]) == json.loads(stored["verdict.json"])
 
 
 def test_an_ignored_file_is_packed_only_if_the_user_names_it(project, capsys):
@@ -289,7 +289,6 @@ def test_an_ignored_file_is_packed_only_if_the_user_names_it(project, capsys):
 
     assert main(["pack", "store", "second", "--include", "test/local/first.txt"]) == 0
     assert [name for name in files_in(Path("second")) if "local" in name] == ["subject/test/local/first.txt"]
-    assert capsys.readouterr().out.endswith("  second/subject/test/adapter.py:13: a random word\n")
     assert main(["pack", "store", "third", "--include", "test/locale"]) == 64
 
 
@@ -298,10 +297,7 @@ READS_LOCAL_FILES = """\
 
     login = Path(__file__).parent / "local" / "login"
     print((Path(__file__).parent / "local" / "first.txt").read_text(), login.exists() and login.read_text())
-    return Ids()
-
-
-# The old one was h3Zt8Qw1Xv6Bn0Rk."""
+    return Ids()"""
 
 
 def test_pack_overwrites_nothing_and_leaves_no_half_folder(project, monkeypatch, capsys):

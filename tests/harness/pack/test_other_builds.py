@@ -163,7 +163,7 @@ def test_the_jars_of_a_class_path_are_programs_and_the_command_has_no_secret(pla
     before = programs_on("sim", plan, subject)
     versions = {program.name: program.version for program in before}
     assert versions == {"env": "", "true": "", "lib/": "", "net.jar": "5.4", "raft.jar": "1.1.4.Final"}
-    assert before[0].command[-2:] == ("SECRET_1", "RUN/node0/data")
+    assert before[0].command[-2:] == ("${password}", "RUN/node0/data")
 
     (tmp_path / "lib" / "raft-1.1.4.Final.jar").unlink()
     (tmp_path / "lib" / "raft-1.1.5.jar").write_bytes(b"3")

@@ -34,6 +34,7 @@ from harness.backends.simulator.lockstep.kernel.abi import open_pidfd
 from harness.backends.simulator.lockstep.kernel.project_path import fix_path_of
 from harness.backends.simulator.lockstep.remote import LockstepRemote
 from harness.plan.plan import Plan
+from harness.subjects.subject import remember_secrets_of
 from harness.support.errors import RunBroken
 from harness.support.named import root_of
 
@@ -113,6 +114,7 @@ def run(channel: RunEnd, directory: Path, *, is_isolated: bool) -> NoReturn:
     isolation.end_with_parent()
     sys.path[:] = channel.receive()
     subject, make_mesh, folders = channel.receive()
+    remember_secrets_of(subject)  # its adapter may print in this process
 
     def make_remote(plan: Plan) -> LockstepRemote:
         if is_isolated:

@@ -1,4 +1,4 @@
-"""Decodes files for the secret search, so that a redacted copy can be written in the encoding of the original.
+"""Decodes a user's files, so that a redacted copy can be written in the encoding of the original.
 
 A file is read as UTF-16 if it begins with a byte order mark, and otherwise as UTF-8.  Decoding never fails: invalid
 bytes become surrogates, and are written back unchanged.
