@@ -18,7 +18,7 @@ from checkers.byzantine import acceptance, accountability, resources, selection
 from checkers.checker import Checker, ObjectOptions, Options
 from checkers.cost import footprint, leaks, ticks, traffic, work
 from checkers.deadline import deadline_notes
-from checkers.evidence.evidence import Evidence
+from checkers.evidence.evidence import Evidence, Told
 from checkers.evidence.interrupted_calls import interrupted_call_notes
 from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
@@ -87,9 +87,11 @@ from checkers.verdict import (
     not_tested,
     remarks_among,
     result,
+    with_remedy,
     words_of,
     worst,
 )
+from checkers.words import named_files
 
 _ALL = (
     decisions.CHECKER,
@@ -185,6 +187,8 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
     notes = [*(wait_notes or deadline_notes(evidence, results)), *error_notes(evidence, results), *notes]
     notes += [*_never_sent(evidence), *_without_checker(evidence), *_told_breaches(evidence)]
     validity = worst(found.validity for found in results)
+    if validity == "invalid" and (refusals := [*map(_why_refused, evidence.told("write-refused"))]):
+        return Verdict("unknown", [result("run", [], unknown=refusals)])  # on a real machine, the write would succeed
     if validity == "invalid":
         notes = [*disk_notes(evidence, results), *interrupted_call_notes(evidence), *notes]
     if validity != "valid":
@@ -221,6 +225,12 @@ def _why_broken(data: Mapping[str, Any]) -> Reason:
     if data.get("cannot_follow"):
         return f"{CANNOT_FOLLOW}{data.get('error')}"
     return Remark("harness-failed", f"{HARNESS_FAILED}{data.get('error')}")
+
+
+def _why_refused(refusal: Told) -> Reason:
+    files = named_files(refusal.data)
+    note = f"the run failed after the simulator had kept node {refusal.node} from writing outside its disk: {files}"
+    return with_remedy(note, exposure.FOR_FILES_OUTSIDE)
 
 
 def _results(

@@ -130,6 +130,10 @@ accepted.
                     Only a run that is not valid records it, as an event of node 0
         files-lost  {paths, files, disk_idle}: a restart has lost so many files that the node wrote outside its disk.
                     `paths` are the newest. disk_idle: the node went on writing them, and left its disk alone
+        wrote-outside  {paths, files, unconfined, needs_disk}: the node has changed, or tried to change, so many files
+                    outside its disk. unconfined: why such a change would not be seen. needs_disk: the node has lost
+                    power, and claims to keep its data
+        write-refused  {paths, files}: the simulator has refused such a change to a node that was ready
         files-emptied  {paths, files, replaced}: a power loss has taken the content of so many files.
                     replaced: each is known to have replaced an older content, by a rename or a truncation to 0
         disk-undone {fault, names, files, more_names, more_files}: what that power loss has undone. names is [{change,

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import groupby
+from typing import Any
 
 VALUE_SHOWN = 48
 NODES_SHOWN = 8
@@ -64,3 +65,12 @@ def duration(seconds: float) -> str:
 
 def rounded(value: float) -> str:
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
+
+
+def named_files(data: Mapping[str, Any]) -> str:
+    """Name the files of an event that has some `paths`, and the number of all `files`."""
+    paths = [str(path) for path in data.get("paths", ())]
+    named = ", ".join(paths)
+    if (more := data.get("files", 0) - len(paths)) > 0:
+        named += f" and {more} more"
+    return named

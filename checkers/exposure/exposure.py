@@ -10,6 +10,7 @@ This checker is never invalid.  It is unknown if one of these is true:
       triggered kill, because no campaign can choose the time of that kill.
     - A required power loss hit only disks to which the subject never wrote after its set-up.  If another node has
       written to its disk, a fault that hits an idle disk is only a note.
+    - A node that has lost power has changed a file outside of its disk, or the machine could not confine it.
     - A node ran without a fault that should have been in force.
     - A Byzantine node could reach no correct node while its required fault lasted, or while it sent its lies.  Such
       a fault has had no effect.
@@ -44,7 +45,7 @@ from itertools import chain
 from typing import Any
 
 from checkers.checker import Checker, Count, Options
-from checkers.evidence.evidence import Evidence
+from checkers.evidence.evidence import Evidence, Told
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Condition, Span
 from checkers.evidence.stops import is_stop
@@ -63,6 +64,7 @@ from checkers.verdict import (
     result,
     with_remedy,
 )
+from checkers.words import named_files
 
 NAME = "exposure"
 BYPASSED = (
@@ -70,6 +72,7 @@ BYPASSED = (
     "send data on connections that their peers opened, or share a file"
 )
 NO_DISK = "keep the data in the node's data directory (node.data), or say durable = false in the subject file"
+FOR_FILES_OUTSIDE = "give the program a path in node.data, or a volume if it is a compose service"
 NO_PEERS = "give each node its peers, and let the nodes share no file; or say networked = false in the subject file"
 NO_EFFECT = "had no visible effect"
 FOR_NO_EFFECT = (
@@ -134,6 +137,11 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
         else:
             reason = f"the program is not deterministic: the trace of a second run differs {difference}"
             unknown.append(with_remedy(reason, FOR_DIFFERENT_RUNS))
+    for outside in evidence.told("wrote-outside"):
+        if outside.data.get("needs_disk"):
+            unknown.append(with_remedy(_written_outside(outside), FOR_FILES_OUTSIDE))
+        else:
+            notes.append(_written_outside(outside))
     faults = _faults_of(evidence)
     reasons_of_faults, notes_of_faults = _judge_faults(faults, evidence, options)
     unknown += reasons_of_faults
@@ -174,6 +182,12 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
         else:
             notes.insert(0, BYPASSED)
     return result(NAME, [], unknown=unknown, notes=notes, figures=figures)
+
+
+def _written_outside(event: Told) -> str:
+    if reason := event.data.get("unconfined"):
+        return f"node {event.node} could write outside its disk, because this machine cannot confine it ({reason})"
+    return f"node {event.node} wrote outside its disk, where no power loss is tested: {named_files(event.data)}"
 
 
 def _faults_of(evidence: Evidence) -> list[_Fault]:

@@ -41,7 +41,7 @@ from checkers.service.causes import cause
 from checkers.service.restarts import EXITED, Unexplained, crash_advice, restart_notes, unexplained_exits
 from checkers.traits import Traits
 from checkers.verdict import Anomaly, CheckResult, result
-from checkers.words import counted, nodes
+from checkers.words import counted, named_files, nodes
 
 NAME = "crashes"
 ENDS = {"crashed": ("node-crashed", "crashed"), "bad-exit": ("bad-exit", "did not end well when it was asked to")}
@@ -131,11 +131,7 @@ def _stops_note(stops: Sequence[Told]) -> str:
 
 def lost_files(loss: Told) -> str:
     """Name the files of an event "files-lost"."""
-    paths = [str(path) for path in loss.data.get("paths", ())]
-    named = ", ".join(paths)
-    if (more := loss.data.get("files", 0) - len(paths)) > 0:
-        named += f" and {more} more"
-    return f"what it had written outside node.data ({named})"
+    return f"what it had written outside node.data ({named_files(loss.data)})"
 
 
 def _anomaly(end: Told, losses: Sequence[Told], advice: str | None) -> Anomaly:

@@ -20,6 +20,7 @@ Simulated and real backends share these parts:
     steps.py      what a fault can wait for: a message, a write, or a call on a file.  A `Trigger` waits for one step,
                   and a reactive fault listens to all
     warm_up.py    waits before the load until one write has gone through the whole system
+    outside_disk.py   the files that a node has written outside of its disk
     undone.py     what a power loss has undone
     supervision/  the order of the start, and restart policies
     dns/          look-ups of names, and new addresses

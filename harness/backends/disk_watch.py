@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 
 UNUSED = "disk-unused"
@@ -19,6 +20,8 @@ UNUSED = "disk-unused"
 In the simulator, all nodes get it also after plain kills, if none has written."""
 IDLE = "disk-idle"
 """The event, at the end of a run with faults of disks, of a node that has never written although another node has."""
+OUTSIDE = "wrote-outside"
+"""The event, at the end of a run, of a node that has written outside of its disk, or that could have done so unseen."""
 UNSEEN = "disk-unseen"
 """The event, at the end of a run in which a fault waits for a node's write, if the backend cannot see its writes."""
 
@@ -31,10 +34,10 @@ def idle_disks(written: Mapping[int, bool]) -> list[int]:
 
 
 class DiskWatch:
-    """Watches `directory`.  `flush` makes all writes to it durable."""
+    """Watches the `directories` of one disk.  `flush` makes all writes to them durable."""
 
-    def __init__(self, directory: Path, flush: Callable[[], None]) -> None:
-        self._directory, self._flush = directory, flush
+    def __init__(self, directories: Sequence[Path], flush: Callable[[], None]) -> None:
+        self._directories, self._flush = directories, flush
         self._installed = self._written = False
         self._when_ready: dict[str, tuple[int, int]] | None = None
 
@@ -51,7 +54,7 @@ class DiskWatch:
     def ready(self) -> None:
         """Call this when the node has started."""
         if self.awaits_ready:
-            listing = _listing(self._directory)
+            listing = _listing(self._directories)
             self._flush()
             self._installed, self._when_ready = True, listing
 
@@ -62,7 +65,7 @@ class DiskWatch:
     def written(self) -> bool:
         """Return whether the node has ever changed the directory while it was ready."""
         if not self._written and self._when_ready is not None:
-            self._written = _listing(self._directory) != self._when_ready
+            self._written = _listing(self._directories) != self._when_ready
         return self._written
 
     def stopped(self, *, wiped: bool) -> None:
@@ -76,10 +79,10 @@ class DiskWatch:
             self._flush()
 
 
-def _listing(directory: Path) -> dict[str, tuple[int, int]]:
+def _listing(directories: Sequence[Path]) -> dict[str, tuple[int, int]]:
     """Return the size and the time of each file.  A directory has only its name, since its time is never virtual."""
     found = {}
-    for parent, folders, files in os.walk(directory):
+    for parent, folders, files in chain.from_iterable(map(os.walk, directories)):
         for path in (Path(parent, name) for name in folders + files):
             with suppress(OSError):  # the node may run meanwhile
                 status = path.lstat()

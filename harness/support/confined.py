@@ -10,6 +10,7 @@ from __future__ import annotations
 import errno
 import os
 import stat
+import sys
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -125,7 +126,11 @@ def remove(path: Path) -> None:
 
 def _remove(parent: int, path: Path) -> Iterator[OSError]:
     try:
-        if stat.S_ISDIR(os.stat(path.name, dir_fd=parent, follow_symlinks=False).st_mode):
+        mode = os.stat(path.name, dir_fd=parent, follow_symlinks=False).st_mode
+        if stat.S_ISDIR(mode):
+            if mode & stat.S_IRWXU != stat.S_IRWXU and sys.platform == "linux":  # as an overlay's work directory
+                with suppress(OSError), opened(parent, path.name, os.O_PATH | os.O_DIRECTORY) as locked:
+                    os.chmod(f"/proc/self/fd/{locked}", stat.S_IRWXU)  # noqa: PTH101
             with opened(parent, path.name, os.O_RDONLY | os.O_DIRECTORY) as child:
                 for name in os.listdir(child):  # noqa: PTH208
                     yield from _remove(child, path / name)

@@ -15,7 +15,7 @@ from docker.types import Mount
 
 from checkers.service.crashes import FILES_LOST
 from harness.backends.containers.image_user import User, user_of
-from harness.backends.containers.lost_files import Written, loss, writable_places, written_in_engine, written_since
+from harness.backends.containers.lost_files import loss, writable_places, written_in_engine
 from harness.backends.containers.machines import ContainerMachines, Holder
 from harness.backends.containers.process import NodeContainers
 from harness.backends.dns.settings import RESOLV_CONF
@@ -25,6 +25,7 @@ from harness.backends.local.assertions import VARIABLE
 from harness.backends.local.machines import LOG
 from harness.backends.namespaces.network import host_of
 from harness.backends.namespaces.programs import Launch
+from harness.backends.outside_disk import Written, written_since
 from harness.backends.real.configuration import DATA
 from harness.backends.supervision.exits import OnRestart
 from harness.support import confined

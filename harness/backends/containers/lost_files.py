@@ -11,35 +11,21 @@ from __future__ import annotations
 
 import json
 import re
-import stat
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from pathlib import Path, PurePath
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from harness.support import confined
+from harness.backends.outside_disk import NO_DATA, Written, files_with_data, written_since
 from harness.support.errors import HostError
 
 if TYPE_CHECKING:
     from harness.backends.docker.workshop import Workshop
 
-NO_DATA = re.compile(
-    r"""
-      ^/(etc|run|var/run|var/log|var/cache)/
-    | /(logs|__pycache__|\.cache|hsperfdata_[^/]*)/
-    | \.(pid|lock)$
-    """,
-    re.VERBOSE,
-)
-"""Programs expect to lose these files, or an entry script makes them anew at each start."""
-PATHS_MAX = 3
 IDLE_NS = 500_000_000
 """A disk is idle if its node went on writing other files for so long."""
 _LAYER = re.compile(r"^(?:\S+ ){4}/ .* - overlay .*\bupperdir=([^,\s]+)", re.MULTILINE)
-
-Written = dict[str, int]
-"""The time of the last write (ns since 1970), by the path in the container."""
 
 
 def writable_places(container: Any, pid: int) -> dict[str, Path]:
@@ -57,16 +43,6 @@ def writable_places(container: Any, pid: int) -> dict[str, Path]:
         if layer := _LAYER.search(Path(f"/proc/{pid}/mountinfo").read_text(errors="replace")):
             places["/"] = Path(layer[1])
     return places
-
-
-def written_since(since_ns: int, places: Mapping[str, Path]) -> Written:
-    written = {}
-    for place, directory in places.items():
-        with suppress(OSError):
-            for path, status in confined.entries(directory).items():
-                if stat.S_ISREG(status.st_mode) and status.st_size and status.st_mtime_ns >= since_ns:
-                    written[str(PurePath(place, path))] = status.st_mtime_ns
-    return written
 
 
 def written_in_engine(workshop: Workshop, since_ns: int, containers: Sequence[Mapping[str, Path]]) -> Written:
@@ -92,13 +68,11 @@ def _written_in_all(since_ns: int, containers: Sequence[Mapping[str, Path]]) -> 
 
 def loss(outside: Written, on_disk: Written) -> dict[str, Any] | None:
     """Return the data of the event "files-lost" for one life of a node, or None if it has lost nothing of value."""
-    paths = [path for path in outside if not NO_DATA.search(path)]
-    if not paths:
+    latest_first = sorted(outside, key=outside.__getitem__, reverse=True)
+    if not (files := files_with_data(latest_first)):
         return None
-    paths.sort(key=outside.__getitem__, reverse=True)
-    disk_idle = outside[paths[0]] - max(on_disk.values(), default=0) > IDLE_NS
-    shown = [path.encode(errors="replace").decode() for path in paths[:PATHS_MAX]]  # a name need not be UTF-8
-    return {"paths": shown, "files": len(paths), "disk_idle": disk_idle}
+    last_write = next(outside[path] for path in latest_first if not NO_DATA.search(path))
+    return {**files, "disk_idle": last_write - max(on_disk.values(), default=0) > IDLE_NS}
 
 
 if __name__ == "__main__":

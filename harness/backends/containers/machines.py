@@ -34,16 +34,18 @@ from harness.backends.containers.container import Container, Executed
 from harness.backends.containers.foreign_images import require_runnable
 from harness.backends.containers.holders import joining_options, make_holder
 from harness.backends.containers.inside import NEED_A_SIDECAR, Inside
+from harness.backends.containers.lost_files import writable_places, written_in_engine
 from harness.backends.containers.process import NodeContainers
 from harness.backends.containers.tools import namespace_of
 from harness.backends.containers.volumes import LoopVolume, Seed, Volume
 from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
 from harness.backends.docker.engine import connect, engine_errors
-from harness.backends.docker.leftovers import remove_leftovers
+from harness.backends.docker.leftovers import remove_leftovers, runner_name
 from harness.backends.docker.workshop import Workshop
 from harness.backends.local import disks, mounts
 from harness.backends.local.machines import LocalMachines
+from harness.backends.outside_disk import Written
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import for_all, keep_file
 from harness.plan.plan import Plan, nodes_at_risk
@@ -104,7 +106,7 @@ class ContainerMachines(LocalMachines):
         if self._with_images:
             mounts.share(directory)
         for node in self._with_images if self.plan.machines.flush_setup else ():
-            self._disk_watches[node] = DiskWatch(self.home(node) / DATA, partial(self._sync, node))
+            self._disk_watches[node] = DiskWatch([self.home(node) / DATA], partial(self._sync, node))
         self._watch_other_disks()
 
     # What a maker calls.
@@ -223,6 +225,21 @@ class ContainerMachines(LocalMachines):
         return self._inside.unseen_cpu_ns(self.processes.copy()) if self._inside else 0
 
     # Disks.
+
+    def _find_written_outside(self, node: int, since_ns: int) -> Written:
+        """The container of a compose service keeps its layer, also over a power loss.  Any other loses it.
+
+        The search takes several calls of the engine, so only a run with faults of disks makes it.
+        """
+        if self.subjects[node].compose_project is None or node not in self._disk_watches:
+            return {}
+        with engine_errors(f"the files of node {node}"):
+            containers = [self.workshop.client.containers.get(id) for id in self._container_ids(node)]
+        places = (
+            writable_places(container, pid=0 if runner_name() else container.attrs["State"]["Pid"])
+            for container in containers
+        )
+        return written_in_engine(self.workshop, since_ns, [{"/": place["/"]} for place in places if "/" in place])
 
     def _after_kill(self, node: int, *, wipe: bool) -> None:
         for volume in self._volumes[node]:

@@ -1,7 +1,7 @@
 """A node's disk as an ext4 image on a loop device, which can lose power or become full.  This needs root.
 
 A power loss is ext4's shutdown ioctl, which drops the page cache and the open transaction, and then a new mount.
-The node sees only one directory of the image, so it never finds lost+found or the harness's files.
+The node sees only its data and its layers (`confine`), so it never finds lost+found or the harness's files.
 
 The power loss took effect if an unsynced write of the harness is gone afterwards.  For a full disk, a file of the
 harness takes all free space.
@@ -23,6 +23,7 @@ from pathlib import Path
 
 from harness.backends.kind import Finding
 from harness.backends.local import mounts
+from harness.backends.local.confine import LAYERS, VIEWS
 from harness.backends.local.leftovers import make_run_directory, remove_run_directory
 from harness.support.errors import HostError
 
@@ -59,14 +60,15 @@ class DiskImage:
     def _mount(self) -> None:
         self._root.mkdir()
         run_program("mount", "-n", "-text4", "-o", OPTIONS, self.file, self._root)
-        for directory in (self.data, self._data):
-            directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        mounts.bind(self.data, self._data)
+        for source, target in ((self.data, self._data), (self._root / LAYERS, self._data.with_name(LAYERS))):
+            for directory in (source, target):
+                directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+            mounts.bind(source, target)
 
     def _unmount(self) -> None:
         with self._opened() as root:
             device = os.fstat(root).st_dev
-        for path in (self._data, self._root):
+        for path in (*self._data.with_name(VIEWS).glob("*"), self._data.with_name(LAYERS), self._data, self._root):
             mounts.detach(path)
             path.rmdir()  # this also removes the copies in namespaces that do not follow ours
         until = time.monotonic() + WAIT_S

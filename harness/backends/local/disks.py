@@ -64,18 +64,22 @@ def has_faults_of_disks(plan: Plan) -> bool:
     return harms_files or any(isinstance(fault, Disk | SlowDisk) for fault in faults)
 
 
-def pack(data: Path, archive: IO[bytes], *, volumes: Sequence[Path] = ()) -> None:
+def pack(data: Path, archive: IO[bytes], *, volumes: Sequence[Path] = (), layers: Sequence[Path] = ()) -> None:
     """Write the directory `data`, if it exists, as a tar archive.  Zeros are left out, since servers preallocate.
 
-    With `volumes`, write only these directories of `data`.  They may be mounts.
+    With `volumes`, write only these directories of `data`.  They may be mounts.  `layers` are written, too.
     """
+
+    paths = {str(path.relative_to(data.parent)): path for path in _paths(data, volumes)}
+    for layer in filter(Path.exists, layers):  # such as NODE/layers/tmp/upper
+        paths |= {str(PurePath(*layer.parts[-3:], name)): layer / name for name in confined.entries(layer)}
 
     def add_sparse(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
         if not entry.isfile():
             return entry
         spans = []
         with tempfile.SpooledTemporaryFile(16 * PIECE_BYTES) as content:
-            for offset, piece in _pieces(data.parent / entry.name):
+            for offset, piece in _pieces(paths[entry.name]):
                 spans.append(f"{offset},{content.write(piece)}")
                 if archive.tell() + content.tell() > DATA_BYTES_MAX:
                     raise OSError(f"it is more than {DATA_BYTES_MAX} bytes")
@@ -87,8 +91,8 @@ def pack(data: Path, archive: IO[bytes], *, volumes: Sequence[Path] = ()) -> Non
         return None
 
     with tarfile.open(fileobj=archive, mode="w") as tar:
-        for path in _paths(data, volumes):
-            tar.add(path, arcname=path.relative_to(data.parent), recursive=False, filter=add_sparse)
+        for name, path in paths.items():
+            tar.add(path, arcname=name, recursive=False, filter=add_sparse)
 
 
 def _paths(data: Path, volumes: Sequence[Path]) -> Iterator[Path]:

@@ -126,7 +126,8 @@ class LocalControl(ContractControl):
             command = [sys.executable, "-P", "-m", BYZANTINE_MODULE, "run", "--config", str(home / CONFIG)]
         self._machines.killed.discard(node)  # after a failed start, the node counts as one that has ended by itself
         try:
-            process = Process(command, log=home / LOG, directory=subject.directory, environment=environment)
+            words = self._machines.confine(node).command(command, subject.directory) if subject.file else command
+            process = Process(words, log=home / LOG, directory=subject.directory, environment=environment)
         except OSError as error:
             self._machines.shortage.note_error(error)
             raise HostError(f"{subject.name}: {command[0]} cannot be started: {error.strerror}") from None

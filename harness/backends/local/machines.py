@@ -13,16 +13,19 @@ from pathlib import Path, PurePath
 from typing import IO, Any
 
 from harness.backends.damage import damage
-from harness.backends.disk_watch import DiskWatch, idle_disks
+from harness.backends.disk_watch import OUTSIDE, DiskWatch, idle_disks
 from harness.backends.local import disks, mounts
 from harness.backends.local.assertions import AssertionFiles, Event
+from harness.backends.local.confine import LAYERS
 from harness.backends.local.disk_image import DiskImage
 from harness.backends.local.file_limits import limit_files
 from harness.backends.local.growing_log import GrowingLog
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers, remove_run_directory
+from harness.backends.local.own_disk import Confinement, confinement_of
 from harness.backends.local.processes import LOG_BYTES_MAX, Process, resident_bytes, started_at, stop_or_continue
 from harness.backends.local.restarting import Restarting
 from harness.backends.local.slow_syncs import SlowSyncs
+from harness.backends.outside_disk import Written, files_with_data
 from harness.backends.real import collector
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import for_all, keep_file, node_directory
@@ -33,6 +36,7 @@ from harness.subjects.restart_policy import NEVER, RestartPolicy
 from harness.subjects.subject import Subject
 from harness.support import confined
 from harness.support.errors import HostError, RunBroken
+from harness.support.named import root_of
 
 STOP_SECONDS = 10.0
 STATE_SECONDS = 5.0
@@ -70,6 +74,8 @@ class LocalMachines(Machines):
         self._disk_watches: dict[int, DiskWatch] = {}
         self._disk_locks: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)  # a flush must end before an unmount
         self._lost_power: set[int] = set()
+        self._ready_since_ns: dict[int, int] = {}
+        self._written_outside: dict[int, Written] = defaultdict(dict)
         self._slow_syncs: dict[int, SlowSyncs] = {}
         self._followed: dict[Path, GrowingLog] = {}
 
@@ -106,14 +112,42 @@ class LocalMachines(Machines):
             self._disk_images[node] = DiskImage(directory / f"disk{node}", self.home(node) / DATA)
             await asyncio.to_thread(self._disk_images[node].format)
             if self.plan.machines.flush_setup:
-                self._disk_watches[node] = DiskWatch(self.home(node) / DATA, self._disk_images[node].sync)
+                self._disk_watches[node] = DiskWatch(self._disk_directories(node), self._disk_images[node].sync)
         self._watch_other_disks()
 
     def _watch_other_disks(self) -> None:
         """A disk without an image loses nothing, so it needs no flush.  But it shows whether the subject writes."""
         if self.plan.machines.flush_setup and disks.has_faults_of_disks(self.plan):
             for node in range(self._cluster.nodes):
-                self._disk_watches.setdefault(node, DiskWatch(self.home(node) / DATA, flush=lambda: None))
+                self._disk_watches.setdefault(node, DiskWatch(self._disk_directories(node), flush=lambda: None))
+
+    def _confinement(self, instance: int) -> Confinement:
+        return confinement_of(self.home(instance), root_of(self.subjects[instance].directory))
+
+    def _disk_directories(self, node: int) -> list[Path]:
+        confinement = self._confinement(node)
+        return [self.home(node) / DATA, *confinement.layers_of(confinement.own).values()]
+
+    def confine(self, instance: int) -> Confinement:
+        """Prepare the start of a process of the node."""
+        confinement = self._confinement(instance)
+        if instance in self._disk_images:
+            confinement.mount_views()
+        return confinement
+
+    def _find_written_outside(self, node: int, since_ns: int) -> Written:
+        return self._confinement(node).written_outside(since_ns)
+
+    async def _note_written_outside(self, node: int) -> None:
+        """What a node writes while it starts is no data, and a container's files can be found only while it runs."""
+        if node in self._ready_since_ns:
+            since_ns = self._ready_since_ns.pop(node)
+            self._written_outside[node] |= await asyncio.to_thread(self._find_written_outside, node, since_ns)
+
+    def empty_disk(self, node: int) -> None:
+        """For a disk without an image."""
+        for name in (DATA, LAYERS):
+            confined.remove(self.home(node) / name)
 
     def is_in_setup(self, node: int) -> bool:
         return node in self._disk_watches and self._disk_watches[node].awaits_ready
@@ -123,6 +157,8 @@ class LocalMachines(Machines):
         async with self._disk_locks[node]:
             if self.is_in_setup(node) and node not in self.killed:
                 await asyncio.to_thread(self._disk_watches[node].ready)
+            if node not in self.killed:
+                self._ready_since_ns.setdefault(node, time.time_ns())
 
     def environment(self, instance: int) -> dict[str, str]:
         """Return the variables for one start of the instance's programs.  Raises HostError."""
@@ -193,6 +229,7 @@ class LocalMachines(Machines):
         return None
 
     async def kill(self, node: int, *, wipe: bool) -> None:
+        await self._note_written_outside(node)
         self.killed.add(node)
         if node in self._slow_syncs and node in self.processes:  # first the signal, so that no delayed sync happens
             await asyncio.to_thread(self.processes[node].signal, signal.SIGKILL)
@@ -202,11 +239,10 @@ class LocalMachines(Machines):
         if watch := self._disk_watches.get(node):
             async with self._disk_locks[node]:
                 await asyncio.to_thread(watch.stopped, wiped=wipe)
-        data = self.home(node) / DATA
         if image := self._disk_images.get(node):
             await asyncio.to_thread(image.format if wipe else image.free)
         elif wipe:
-            await asyncio.to_thread(confined.remove, data)
+            await asyncio.to_thread(self.empty_disk, node)
 
     async def lose_power(self, node: int) -> bool:
         if self.plan.spares_disks:
@@ -236,7 +272,7 @@ class LocalMachines(Machines):
         return f"exit {code} after SIGTERM: {process.last_words()}" if code and self._contract else None
 
     def _read_disk(self, instance: int, archive: IO[bytes]) -> None:
-        disks.pack(self._own_data(instance), archive)
+        disks.pack(self._own_data(instance), archive, layers=self._disk_directories(instance)[1:])
 
     def _write_disk(self, instance: int, archive: IO[bytes]) -> None:
         disks.unpack(archive, self.home(instance))
@@ -279,8 +315,7 @@ class LocalMachines(Machines):
         return f"{pid}:{started_at(pid)}"
 
     def is_empty(self, node: int) -> bool:
-        data = self.home(node) / DATA
-        return not data.exists() or not any(data.iterdir())
+        return not any(any(directory.glob("*")) for directory in self._disk_directories(node))
 
     def memory(self) -> dict[int, int]:
         """Return the resident bytes of each node, with its child processes, because its command may be a wrapper."""
@@ -310,6 +345,9 @@ class LocalMachines(Machines):
             self.idle_disks = idle_disks(written)
             if self.plan.machines.must_write:
                 self.unused_disks = [node for node in sorted(self._lost_power & {*written}) if not written[node]]
+            for node in sorted({*self._ready_since_ns, *self._written_outside}):
+                await self._note_written_outside(node)
+                self._describe_written_outside(node)
         running = {node: one for node, one in self.processes.items() if one.exit_code() is None}
         self.processes.clear()
         codes = await self._end(*running.values())
@@ -321,6 +359,13 @@ class LocalMachines(Machines):
         for node in bad:
             self.shortage.note_exit(f"node {node}", running[node].exit_code() or 0)
         return bad
+
+    def _describe_written_outside(self, node: int) -> None:
+        data = files_with_data(sorted(self._written_outside[node]))
+        if node in self._lost_power and (reason := self._confinement(node).why_unconfined()):
+            data["unconfined"] = reason
+        if data:
+            self.tell(node, OUTSIDE, {**data, "needs_disk": self.plan.machines.must_write and node in self._lost_power})
 
     async def remove(self, artifacts: Path | None) -> None:
         self.shortage.check_disk(self._directory)  # a last time, before the directory is removed

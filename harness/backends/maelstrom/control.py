@@ -41,7 +41,6 @@ from harness.subjects.maelstrom.shell import (
     address_of,
 )
 from harness.subjects.subject import Subject
-from harness.support import confined
 from harness.support.errors import CannotFollow, HostError, NotReady, RunBroken
 
 READY_EVERY_S = 0.01
@@ -132,7 +131,7 @@ class MaelstromControl(NodeControl):
 
     async def restart(self, instance: int) -> None:
         """Operations wait in the shell until the program is ready."""
-        await asyncio.to_thread(confined.remove, self._machines.home(instance) / DATA)  # it has no disk
+        await asyncio.to_thread(self._machines.empty_disk, instance)  # it has none
         self._begin_life(instance)
 
     def _begin_life(self, node: int) -> None:
@@ -140,7 +139,8 @@ class MaelstromControl(NodeControl):
         command, home = self._subject.maelstrom_command, self._machines.home(node)
         try:
             (home / DATA).mkdir(exist_ok=True)
-            program = PipedProgram(command, directory=home / DATA, log=home / LOG, printed=partial(self._printed, node))
+            words = self._machines.confine(node).command(command, home / DATA)
+            program = PipedProgram(words, directory=home / DATA, log=home / LOG, printed=partial(self._printed, node))
         except OSError as error:
             self._machines.shortage.note_error(error)
             raise HostError(f"{command[0]} cannot be started: {error.strerror}") from None

@@ -54,6 +54,7 @@ class AsyncioControl(AdapterControl):
         (home / DATA).mkdir(mode=0o700, exist_ok=True)
         environment = {"PYTHONHASHSEED": "0", **self._machines.environment(instance)}
         place = self._place(instance)._replace(environment=environment, user=subject.user)
+        place = place._replace(confinement=self._machines.confine(instance))
         if clock:
             place = clock.prepare(place)
         tell = self._logs[instance].tell if instance < len(self._logs) else None

@@ -304,9 +304,9 @@ class AdapterControl(NodeControl):
         )
         if clock := self._clock(instance):
             launch = clock.prepare(launch)
-        return Programs(
-            launch._replace(commands=commands, steps=steps, user=subject.user), log=self._machines.home(instance) / LOG
-        )
+        launch = launch._replace(commands=commands, steps=steps, user=subject.user)
+        confined = launch._replace(confinement=self._machines.confine(instance))
+        return Programs(confined, log=self._machines.home(instance) / LOG)
 
     async def _boot(self, instance: int) -> None:
         """Start the instance's programs, and its clients unless they run."""

@@ -9,6 +9,7 @@ program fails, or when no process is left.
 
 import ctypes
 import fcntl
+import importlib
 import json
 import os
 import signal
@@ -19,22 +20,15 @@ import time
 from contextlib import suppress
 from typing import Any
 
-NEWNS, NEWUTS, NEWIPC, NEWUSER, NEWPID = 0x20000, 0x4000000, 0x8000000, 0x10000000, 0x20000000
+NEWNS, NEWUTS, NEWIPC, NEWPID = 0x20000, 0x4000000, 0x8000000, 0x20000000
 MS_RDONLY, MS_BIND, MS_REC, MS_SLAVE, PR_SET_PDEATHSIG = 1, 0x1000, 0x4000, 0x80000, 1
 SIGNALS = {signal.SIGTERM, signal.SIGUSR1, signal.SIGCHLD, signal.SIGIO}
 PTRACE_TRACEME, PTRACE_DETACH, AT_SYSINFO_EHDR = 0, 17, 33
 LOOK_EVERY_S = 0.5
 TRACE_ATTEMPTS, TRACE_EVERY_S = 500, 0.01
 _libc = ctypes.CDLL(None, use_errno=True)
-
-
-def _check(result: int, what: str) -> None:
-    if result:
-        raise OSError(f"{what}: {os.strerror(ctypes.get_errno())}")
-
-
-def _mount(source: str, target: str, kind: str = "", flags: int = 0) -> None:
-    _check(_libc.mount(os.fsencode(source), os.fsencode(target), kind.encode(), flags, None), f"mount {target}")
+sys.path.append(os.path.dirname(os.path.dirname(__file__)) + "/local")  # noqa: PTH120
+confine = importlib.import_module("confine")  # by its package, it would import the harness
 
 
 def _exit_code(status: int) -> int:
@@ -45,33 +39,24 @@ def _exit_code(status: int) -> int:
 def _show_own_interfaces() -> None:
     """Let /sys/class/net have the node's MAC address, and not the machine's.  Runtimes read their limits in cgroups."""
     cgroups = os.open("/sys/fs/cgroup", os.O_PATH)
-    _mount("sysfs", "/sys", "sysfs", MS_RDONLY)
-    _mount(f"/proc/self/fd/{cgroups}", "/sys/fs/cgroup", flags=MS_BIND | MS_REC)
+    confine.mount("sysfs", "/sys", "sysfs", MS_RDONLY)
+    confine.mount(f"/proc/self/fd/{cgroups}", "/sys/fs/cgroup", flags=MS_BIND | MS_REC)
 
 
 def _furnish(node: dict[str, Any]) -> None:
-    _mount("none", "/", flags=MS_REC | MS_SLAVE)  # no mount below reaches the machine
+    confine.mount("none", "/", flags=MS_REC | MS_SLAVE)  # no mount below reaches the machine
+    if node["confinement"]:
+        confine.enter(node["confinement"])
     for target, source in node["binds"].items():
-        _mount(source, target, flags=MS_BIND | MS_REC)
+        confine.mount(source, target, flags=MS_BIND | MS_REC)
     with suppress(OSError):  # a container that hides parts of /proc refuses this
-        _mount("proc", "/proc", "proc")
+        confine.mount("proc", "/proc", "proc")
     with suppress(OSError):
         _show_own_interfaces()
     if not any(source.startswith("/dev/shm/") for source in node["binds"].values()):
-        _mount("tmpfs", "/dev/shm", "tmpfs")
+        confine.mount("tmpfs", "/dev/shm", "tmpfs")
     socket.sethostname(node["name"])
     os.chdir(node["directory"])
-
-
-def _become(user: int, group: int) -> None:
-    """Take other ids, because some servers refuse to run as root.
-
-    A user namespace maps them to the present ones.  So this needs no root, and the user owns all files of the harness.
-    """
-    lines = {"setgroups": "deny", "uid_map": f"{user} {os.geteuid()} 1", "gid_map": f"{group} {os.getegid()} 1"}
-    _check(_libc.unshare(NEWUSER), "a user namespace, which another user than root needs")
-    for name, line in lines.items():
-        os.write(os.open(f"/proc/self/{name}", os.O_WRONLY), line.encode())
 
 
 def _spawn(node: dict[str, Any], command: list[str]) -> int:
@@ -90,7 +75,7 @@ def _spawn_patched(command: list[str], environment: dict[str, str], header: str,
             if not (failed := _libc.ptrace(PTRACE_TRACEME, 0, None, None)):
                 break
             time.sleep(TRACE_EVERY_S)
-        _check(failed, "tracing, for a skewed clock")
+        confine.check(failed, "tracing, for a skewed clock")
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
         os.execve(command[0], command, environment)
@@ -152,8 +137,8 @@ def main(node: dict[str, Any]) -> int:
     ids = node["ids"] or (os.geteuid(), os.getegid())
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     for namespace in [os.open(path, os.O_RDONLY) for path in node["namespaces"]]:
-        _check(_libc.setns(namespace, 0), "entering the node's network")
-    _check(_libc.unshare(NEWNS | NEWUTS | NEWIPC | NEWPID), "namespaces for the node")
+        confine.check(_libc.setns(namespace, 0), "entering the node's network")
+    confine.check(_libc.unshare(NEWNS | NEWUTS | NEWIPC | NEWPID), "namespaces for the node")
     reader, writer = _pipe()
     first = os.fork()
     if not first:
@@ -161,7 +146,7 @@ def main(node: dict[str, Any]) -> int:
         os.dup2(writer, 2)
         _furnish(node)
         if ids[0] != os.geteuid():
-            _become(*ids)
+            confine.become(*ids)  # some servers refuse to run as root
         _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
         return _supervise(node)
     while not (ended := os.waitpid(first, os.WNOHANG))[0]:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import psutil
 
+from harness.backends.local.own_disk import Confinement
 from harness.backends.local.processes import KILL_WAIT_S, Process, started_at
 from harness.backends.lookups import identity_of, search_path
 from harness.support.errors import HostError
@@ -45,6 +46,8 @@ class Launch(NamedTuple):
     steps: Sequence[list[str]] = ()
     unfinished: str = ""
     vdso: FirstPatch | None = None
+    confinement: Confinement | None = None
+    """A node has one, and its clients have none."""
 
 
 class Programs(Process):
@@ -53,7 +56,8 @@ class Programs(Process):
     def __init__(self, launch: Launch, *, log: Path, descriptors: Sequence[int] = ()) -> None:
         ids, names = identity_of(launch.user, Path(launch.directory))
         launch = launch._replace(environment=names | launch.environment)
-        node = json.dumps({**launch._asdict(), "harness": os.getpid(), "ids": ids})
+        confinement = launch.confinement and launch.confinement._asdict()
+        node = json.dumps({**launch._asdict(), "harness": os.getpid(), "ids": ids, "confinement": confinement})
         command = [sys.executable, "-I", "-S", str(INIT), node]
         environment = {"PATH": search_path()}
         super().__init__(command, log=log, directory=Path("/"), environment=environment, descriptors=descriptors)

@@ -27,6 +27,7 @@ SMALL_BATCH = 100
 RESERVED_EVENT_NAMES = (
     *("started", "starved", "clock", "broke-contract", "bad-exit", "events-lost", "harness-failed", "disk-unused"),
     *("telemetry", "ticks", "floors", "work", "memory", "heap", "traffic", "switch-lost", "repeated", "files-lost"),
+    *("wrote-outside", "write-refused"),
     *("exited", "stays-down", "start-failed", "disk-idle", "stopped", "files-emptied", "disk-undone"),
     *("decided", "decisions-failed", "decisions-missing", "harness-stood-still", "liar-signed", "hook-unconfirmed"),
     *("uses", "http-error", "long-wait", "alone", "still-alone", "alone-ended", "never-alone"),

@@ -16,6 +16,7 @@ from harness.backends.containers.compose.readiness import unknown_job
 from harness.backends.containers.compose.services import ASSERTIONS, OUTPUT, OUTPUT_VARIABLE
 from harness.backends.containers.container import Executed
 from harness.backends.local.assertions import VARIABLE
+from harness.backends.outside_disk import Written, written_since
 from harness.backends.simulated_containers.definition import Definition
 from harness.backends.simulated_containers.files import Files, Mount
 from harness.backends.simulated_containers.mounts import memory_mounts, network_mounts, secret_mounts, volume_mounts
@@ -55,9 +56,23 @@ class ContainerHost(ServerHost):
         self.service: Service | None = None
         self.sdk_output: Path | None = None
         self._is_being_checked = False
+        self._layer_when_ready: Written | None = None
+        self._changed_in_layer: set[str] = set()
 
-    def _make_tmp(self) -> None:
-        """The image has one."""
+    def _make_folders(self) -> None:
+        """The image has them."""
+
+    def note_ready(self) -> None:
+        super().note_ready()
+        if self._layer_when_ready is None:
+            self._layer_when_ready = written_since(0, {"/": self.files.layer})
+
+    def written_outside(self) -> list[str]:
+        """The container's layer outlasts a power loss.  What a node writes there while it starts is no data."""
+        if self._layer_when_ready is not None:
+            layer = written_since(0, {"/": self.files.layer})
+            self._changed_in_layer |= {path for path in layer if layer[path] != self._layer_when_ready.get(path)}
+        return sorted(self._changed_in_layer)
 
     @property
     def interface(self) -> Interface:
@@ -133,6 +148,8 @@ class ContainerHost(ServerHost):
         self._ended(reason)
 
     def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
+        self.written_outside()
+        self._layer_when_ready = None
         lost = super().kill(fate, spares_disk=spares_disk)
         if fate == "wipe":
             self.files.wipe()

@@ -9,8 +9,9 @@ from pathlib import Path
 from typing import Any
 
 from checkers.service.crashes import FILES_LOST
-from harness.backends.containers.lost_files import IDLE_NS, loss, written_since
+from harness.backends.containers.lost_files import IDLE_NS, loss
 from harness.backends.dns.settings import RESOLV_CONF
+from harness.backends.outside_disk import written_since
 from harness.backends.simulated_containers.definition import Definition
 from harness.backends.simulated_containers.files import Files, Mount
 from harness.backends.simulated_containers.running import NoSuchProgram, Running
@@ -62,8 +63,8 @@ class ImageHost(ServerHost):
         self._image = mesh.images[self._subject.image]
         self._files = Files(self._place.data.parent, self._image.root)
 
-    def _make_tmp(self) -> None:
-        """The image has one."""
+    def _make_folders(self) -> None:
+        """The image has them."""
 
     def _server_of(self, steps: list[list[str]], commands: list[list[str]], variables: dict[str, str]) -> Server:
         self._tell_of_lost_files()

@@ -9,9 +9,11 @@ Equal plans give equal histories and equal trace hashes, in any process.
     twins.py           runs a second instance of a node
     storm.py           limits the work of a run
     look.py            reads the nodes' files and threads at one moment, for `replay --at`.  It changes nothing
+    private_folder.py  a node's own version of the home or of /tmp
     listing_order.py   the order in which a simulated machine lists a directory
 
     reference_mesh.py, python_mesh.py   run the reference mesh, and a user's class without I/O
+    class_fence.py     keeps such a class from changing files
     mesh_host.py, memory_archive.py     the checkpoints of the reference mesh's nodes
     audit/                              checks rules inside the nodes of the reference mesh
     aio/                                runs unmodified asyncio programs

@@ -21,8 +21,9 @@ from faults.middlebox.tcp import Segment
 from faults.planned import Action, PlannedFault, Trigger
 from faults.streams import stream
 from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
-from harness.backends.disk_watch import IDLE, UNSEEN, UNUSED, idle_disks
+from harness.backends.disk_watch import IDLE, OUTSIDE, UNSEEN, UNUSED, idle_disks
 from harness.backends.middlebox import early_kinds
+from harness.backends.outside_disk import files_with_data
 from harness.backends.simulator.byzantine_storms import end_byzantine_causes
 from harness.backends.simulator.disk import sync_ns_max_of
 from harness.backends.simulator.faults import SimulatedFaults
@@ -455,6 +456,8 @@ class SimulatorBackend:
             needs_disk = self._plan.machines.must_write and host.number in self.faults.lost_power
             if in_memory or (needs_disk and not host.disk.written()):
                 host.tell(UNUSED, {})
+            if files := files_with_data(host.written_outside()):
+                host.tell(OUTSIDE, {**files, "needs_disk": needs_disk})
         for node, data in self._middlebox.protocols.listed():
             self._tell(node, USES, data)
         triggers = [fault.start for fault in self._plan.faults if isinstance(fault.start, Trigger)]

@@ -22,6 +22,7 @@ from faults.client_toxics import ClientToxics
 from faults.resets import Resets
 from faults.streams import stream
 from harness.backends.backend import Answer, NodeObserver, Op
+from harness.backends.outside_disk import files_with_data
 from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.message_kinds import Content
@@ -33,6 +34,7 @@ from harness.subjects.sans_io.node_class import NodeFailed
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Record, Reply, Send, SetTimer
 from knhk_mesh.node import Node
 
+REFUSED_WRITES_MAX = 100
 WALL_START_NS = midnight_ns(FIRST_DATE)
 """The wall clock at the start of a simulated run whose plan names no date."""
 
@@ -143,6 +145,7 @@ class Host:
         self.would_miss_fault: Callable[[int], bool] = lambda until: False
         """Whether a program that ran ahead to this time could pass the beginning or the end of a fault."""
         self._failed: list[int] = []  # tokens of failed writes that the node does not know of yet
+        self._refused_writes: list[str] = []
         self._make_node = make_node
         self._another: Callable[..., Host] = partial(type(self), number, make_node)
         self._loop = loop
@@ -244,6 +247,20 @@ class Host:
         """
         if isinstance(self.node, Node):
             self.tell("work", {"counts": self.node.work(), "last": last})
+
+    def written_outside(self) -> list[str]:
+        """Return the files outside of its disk that the node has changed, or has tried to change."""
+        return self._refused_writes
+
+    def note_refused_write(self, path: str) -> None:
+        """A node that becomes ready in spite of a refusal can do without that file."""
+        if path not in self._refused_writes and len(self._refused_writes) < REFUSED_WRITES_MAX:
+            self._refused_writes.append(path)
+            if not self._is_starting() and (files := files_with_data([path])):
+                self.tell("write-refused", files)
+
+    def _is_starting(self) -> bool:
+        return False
 
     def tell(self, name: str, data: dict[str, Any]) -> None:
         """Record an event of this node in the history."""

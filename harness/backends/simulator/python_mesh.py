@@ -16,6 +16,7 @@ from typing import Any
 from checkers.values.decisions import DECIDED
 from harness import node as own
 from harness.backends.backend import Answer, Op
+from harness.backends.simulator import class_fence
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import Host, MakeNode, Mesh
 from harness.backends.simulator.reference_mesh import FOREIGN_NETWORK, NETWORK
@@ -38,6 +39,7 @@ class PythonMesh(Mesh):
     """Makes the nodes of one run from `node_class`, a user's own mesh class, or from its `previous` version."""
 
     def __init__(self, plan: Plan, node_class: type, previous: type | None = None) -> None:
+        class_fence.install()
         self.agents = [
             blake2b(b"%d/%d" % (plan.seed, number), digest_size=32).digest() for number in range(plan.cluster.nodes)
         ]

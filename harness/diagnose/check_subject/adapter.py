@@ -341,7 +341,7 @@ class _Check:
         if duplicates.applies_to(subject):
             probes[duplicates.PROBE] = duplicates.hidden_duplicates
         if readable and subject.kind.needs_command:  # a compose project has only the volumes of this run
-            probes[data.PLACE] = data.outside_data
+            probes[data.PLACE] = partial(data.outside_data, calm=calm.evidence)
         return probes
 
     def _pace_probe(self, *, readable: bool) -> Probes:

@@ -10,7 +10,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from checkers.evidence.evidence import Evidence
+from checkers.exposure.exposure import FOR_FILES_OUTSIDE
 from checkers.service.crashes import FILES_LOST, lost_files
+from checkers.words import named_files
+from harness.backends.disk_watch import OUTSIDE
 from harness.diagnose.check_subject.steps import Note
 from harness.diagnose.check_subject.trial import Item, Reply, Trial, is_lock
 from harness.subjects.adapter.flags import REFUSE
@@ -141,8 +144,15 @@ def _is_server(subject: Subject) -> bool:
     return subject.kind.has_adapter and not subject.kind.in_python
 
 
-def outside_data(trial: Trial) -> Iterator[str]:
-    """No write may survive a wipe of all nodes.  Data in memory passes, as data on the node's disk does."""
+def outside_data(trial: Trial, calm: Evidence) -> Iterator[str]:
+    """No node may write outside its disk in the run without faults, and no write may survive a wipe of all nodes.
+
+    Data in memory passes, as data on the node's disk does.
+    """
+    if outside := next(iter(calm.told(OUTSIDE)), None):
+        seen = f"{trial.names[outside.node]} wrote outside its disk ({named_files(outside.data)})"
+        finding = f"{seen}, so a run with a power loss is unknown; {FOR_FILES_OUTSIDE}"
+        yield finding if trial.subject.claims_durability else Note(finding)
     written = [(item, left) for item in trial.items if (left := _leave_trace(trial, item))]
     if not written:
         return

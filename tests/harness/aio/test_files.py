@@ -1,5 +1,6 @@
 """What is left of an asyncio program's files after each fault."""
 
+import tempfile
 from contextlib import closing
 from pathlib import Path
 
@@ -147,11 +148,12 @@ def test_faults_of_a_disk_with_a_native_writer_are_skipped_aloud(tmp_path_factor
         "import sqlite3; sqlite3.connect(P)",
     ],
 )
-def test_a_change_outside_the_node_gets_one_line(tmp_path_factory, tmp_path, line):
-    (path := tmp_path / "kept").write_text("kept")
-    with pytest.raises(knhk.BadInput, match=r"adapter.py:3 changes .*kept.*use a path in node.data"):
-        run_alone(a_program(tmp_path_factory.getbasetemp(), starting_with(f"P = '{path}'; {line}")))
-    assert [file.read_text() for file in tmp_path.iterdir()] == ["kept"]
+def test_a_change_outside_the_node_gets_one_line(tmp_path_factory, line):
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as elsewhere:
+        (path := Path(elsewhere, "kept")).write_text("kept")
+        with pytest.raises(knhk.BadInput, match=r"adapter.py:3 changes .*kept.*use a path in node.data"):
+            run_alone(a_program(tmp_path_factory.getbasetemp(), starting_with(f"P = '{path}'; {line}")))
+        assert [file.read_text() for file in path.parent.iterdir()] == ["kept"]
 
 
 @pytest.mark.parametrize("step", ["send", "persist"])

@@ -91,8 +91,8 @@ def test_a_kill_releases_the_database_locks_of_all_threads(scenes, place):
     assert not any("the writer has gone on" in log.read_text() for log in scenes.parent.rglob("log.txt"))
 
 
-def test_a_plan_of_an_earlier_version_keeps_its_pid_and_its_native_calls(tmp_path, monkeypatch):
-    line = "assert os.getpid() < 1 << 22 and os.stat is __import__('posix').stat"
+def test_a_plan_of_an_earlier_version_keeps_its_pid(tmp_path, monkeypatch):
+    line = "assert os.getpid() < 1 << 22"
     subject = a_program(tmp_path, starting_with(line))
     with pytest.raises(knhk.BadInput, match="AssertionError"):
         run_alone(subject)

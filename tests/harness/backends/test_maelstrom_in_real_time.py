@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 from functools import partial
+from pathlib import Path
 
 import psutil
 import pytest
@@ -211,16 +212,20 @@ def only_of(pid, mark):
     return owner_of(mark) if mark.startswith(f"{pid}:") else "alive"
 
 
+def programs_of(harness):
+    return [pid for pid, mark in with_variable(OWNER) if mark.startswith(f"{harness.pid}:")]
+
+
 @pytest.mark.real_nodes
 @pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGKILL])
 def test_nothing_outlives_a_harness_that_is_ended(tmp_path, monkeypatch, ending):
-    a_program(tmp_path, under_load(f"os.mkdir({str(tmp_path / 'loaded')!r}); __import__('time').sleep(600)"))
+    a_program(tmp_path, under_load("os.mkdir('loaded'); __import__('time').sleep(600)"))
     (tmp_path / "x.toml").write_text(CAMPAIGN.format(faults="", nodes=2, seconds=60, deadline_s=1, timeout_ms=1000))
     command = [sys.executable, "-m", "harness", "run", "x.toml", "--subject", "subject.toml", "--backend", "local"]
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as harness:
         try:
-            wait_for((tmp_path / "loaded").exists)
-            programs = [pid for pid, mark in with_variable(OWNER) if mark.startswith(f"{harness.pid}:")]
+            wait_for(lambda: any(Path(f"/proc/{pid}/cwd/loaded").exists() for pid in programs_of(harness)))
+            programs = programs_of(harness)
             assert len(programs) == 2
             directories = [psutil.Process(pid).cwd() for pid in programs]
         finally:

@@ -29,17 +29,15 @@ def go_wrong():
         while True:
             os.write(1, b"x" * 65536)
     elif WAY == "spins":
-        Path(sys.argv[2]).write_text("spinning")
+        Path("/proc/self/comm").write_text("spinning")
         while True:
             pass
     elif WAY == "escapes":  # the supervisor refuses an exec in a second thread
         Thread(target=os.execv, args=("/bin/true", ["true"])).start()
     elif WAY == "storms":
         send(peers[0], type="storm", number=0)
-    elif WAY == "leaks":  # the counter in this file stands for anything real that a program can see
-        counter = Path(sys.argv[2])
-        counter.write_text(counter.read_text() + ".")
-        send(peers[0], type="fact", size=counter.stat().st_size)
+    elif WAY == "leaks":  # the time of a file stands for anything real that a program can see
+        send(peers[0], type="fact", size=Path().stat().st_mtime_ns)
     elif WAY == "logs":
         print("x" * 2_000_000, file=sys.stderr)
     elif WAY == "large":

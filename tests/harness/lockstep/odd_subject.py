@@ -19,10 +19,8 @@ workloads = [{ type = "gset", rate = 10 }]
 
 
 def odd_subject(directory, way, *, node=NODE, **keys):
-    """Write the file of a subject that runs `odd_node` in this way.  The node may write to the file `sign`."""
-    sign = directory / "sign"
-    sign.write_text("")
-    keys |= {"name": "odd", "types": ["broadcast"], "maelstrom": [sys.executable, "-S", str(node), way, str(sign)]}
+    """Write the file of a subject that runs `odd_node` in this way."""
+    keys |= {"name": "odd", "types": ["broadcast"], "maelstrom": [sys.executable, "-S", str(node), way]}
     file = directory / "odd.toml"
     file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in keys.items()))
     return file

@@ -118,7 +118,7 @@ def test_a_program_that_does_not_repeat_keeps_its_verdict_and_the_difference_is_
     assert run.verdict.validity == "invalid"
     assert not [result for result in run.verdict.results if result.validity == "unknown"]
     line = second_run_line(run)
-    assert "deterministic: no" in line and '"size": 1}}`; in the second run `' in line
+    assert "deterministic: no" in line and '"size": ' in line and "}}`; in the second run `" in line
 
 
 def test_a_script_pauses_kills_and_skews_a_program(tmp_path):

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from harness.backends.simulator.lockstep.kernel.machine.fence import Fence
 from harness.backends.simulator.lockstep.kernel.program import Stuck
 from harness.backends.simulator.lockstep.maelstrom import pipes
 from harness.backends.simulator.loop import Loop
@@ -19,7 +20,7 @@ def run_script(directory, script):
     """Return what the shell's script logs, and how it ends."""
     loop, log, endings = Loop(), [], []
     piped = pipes.PipedProgram(loop, SimpleNamespace(logged=log.append, exited=endings.append))
-    piped.start(["/bin/sh", "-c", script], directory, Random(0))
+    piped.start(["/bin/sh", "-c", script], directory, Fence([directory], None, log.append), Random(0))
     try:
         loop.run()
     finally:

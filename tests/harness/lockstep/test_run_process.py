@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
@@ -61,7 +62,7 @@ def test_nothing_outlives_a_harness_that_ends_while_a_program_spins(tmp_path, wr
     command = [*wrapper, *run_command(tmp_path, "spins")]
     with subprocess.Popen(command, cwd=ROOT, env=os.environ | {"TMPDIR": str(temporary)}) as harness:
         try:
-            wait_for((tmp_path / "sign").read_text)
+            wait_for(lambda: any(map(is_spinning, psutil.Process(harness.pid).children(recursive=True))))
             descendants = psutil.Process(harness.pid).children(recursive=True)
             assert len(descendants) == 5  # the origin, the keeper, the run and two programs
             assert bool(list(temporary.iterdir())) == bool(wrapper)
@@ -69,6 +70,12 @@ def test_nothing_outlives_a_harness_that_ends_while_a_program_spins(tmp_path, wr
             harness.send_signal(ending)
     wait_for(lambda: not any(map(is_alive, descendants)))
     assert not list(temporary.iterdir())
+
+
+def is_spinning(process):
+    with suppress(psutil.NoSuchProcess):
+        return process.name() == "spinning"
+    return False
 
 
 def is_alive(process):

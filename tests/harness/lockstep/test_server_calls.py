@@ -14,6 +14,7 @@ from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
 from harness.backends.simulator.lockstep.kernel.decisions.rows import Way
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
 from harness.backends.simulator.lockstep.kernel.machine import socket_table
+from harness.backends.simulator.lockstep.kernel.machine.fence import Fence
 from harness.backends.simulator.lockstep.kernel.machine.file_attributes import FileAttributes
 from harness.backends.simulator.lockstep.kernel.machine.named_pipes import NamedPipes
 from harness.backends.simulator.lockstep.network import Interface
@@ -56,6 +57,7 @@ def test_a_machine_holds_exactly_the_calls_that_the_table_gives_it(tmp_path, mon
         Mock(),
         Random(0),
         listing_order=Mock(),
+        fence=Fence([], None, Mock()),
     )
     program.NodeProgram(machine, ["true"], {}, place.data, on_exit=Mock(), inside=Mock()).kill()
     calls = program.Program.call_args.kwargs["calls"]

@@ -6,7 +6,6 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from textwrap import dedent
-from unittest.mock import Mock
 
 import pytest
 
@@ -55,7 +54,7 @@ class TwoMachines:
             network = Interface(self.loop, place, lan, Random(number), transmit=partial(self._transmit, number))
             disk = Directory(Random(0), place.data, self.loop, sync_ns_max=0, follows_changes=False)
             files = (
-                FileIdentities(disk.path.stat().st_dev, Mock(device=None, outer_of=str)),
+                FileIdentities(disk.path.stat().st_dev, has_container=False),
                 FileTimes(),
                 FileAttributes(),
                 NamedPipes(),

@@ -218,13 +218,21 @@ def test_one_role_is_a_server_and_another_is_python(tmp_path):
     assert kill_role(subject, "store", "local").validity == "invalid"
 
 
+def link_to_shared(directory):
+    """Return an adapter's code by which its programs and the test find `node.shared`."""
+    return f"""
+environment = lambda node: {{"SHARED": str(node.shared)}}
+prepare = lambda nodes: __import__("os").symlink(nodes[0].shared, "{directory}/shared")
+"""
+
+
 @needs_namespaces
 def test_steps_run_as_the_user_once_for_each_empty_disk(tmp_path):
     user = pwd.getpwnam("nobody") if os.geteuid() != 65534 else pwd.getpwnam("daemon")
-    log, touch = tmp_path / "steps", shutil.which("touch")
-    step = f"echo $(id -u) $(stat -c %u .) $USER >> {log}"
+    log, touch = tmp_path / "shared/steps", shutil.which("touch")
+    step = "echo $(id -u) $(stat -c %u .) $USER >> $SHARED/steps"
     code = f"init_commands = lambda node: [[{touch!r}, 'made'], ['sh', '-c', {step!r}], ['test', '-e', 'made']]"
-    a_server(tmp_path, toml=f'nodes = 1\nuser = "{user.pw_name}"', code=code)
+    a_server(tmp_path, toml=f'nodes = 1\nuser = "{user.pw_name}"', code=code + link_to_shared(tmp_path))
     with knhk.Cluster(subject=tmp_path / "subject.toml", backend="local", store=tmp_path) as cluster:
         cluster.kill(0).stop()
         assert log.read_text() == f"{user.pw_uid} {user.pw_uid} {user.pw_name}\n"
@@ -235,9 +243,10 @@ def test_steps_run_as_the_user_once_for_each_empty_disk(tmp_path):
 
 @needs_namespaces
 def test_steps_that_a_kill_has_interrupted_begin_again_on_an_empty_disk(tmp_path):
-    hang, log = tmp_path / "hang", tmp_path / "steps"
-    step = f"mkdir made && echo >> {log} && if rm {hang}; then sleep 60; fi"
-    a_server(tmp_path, toml="nodes = 1", code=f"init_commands = lambda node: ['sh', '-c', {step!r}]")
+    hang, log = tmp_path / "shared/hang", tmp_path / "shared/steps"
+    step = "mkdir made && echo >> $SHARED/steps && if rm $SHARED/hang; then sleep 60; fi"
+    code = f"init_commands = lambda node: ['sh', '-c', {step!r}]"
+    a_server(tmp_path, toml="nodes = 1", code=code + link_to_shared(tmp_path))
     with knhk.Cluster(subject=tmp_path / "subject.toml", backend="local", store=tmp_path) as cluster:
         hang.touch()
         cluster.kill(0, disk="wipe").stop()

@@ -40,7 +40,7 @@ from harness.backends.simulator.aio import (
     procfs,
     thread_calls,
 )
-from harness.backends.simulator.aio.disk import databases, file_calls
+from harness.backends.simulator.aio.disk import databases, file_calls, own_folders
 from harness.backends.simulator.aio.host import call_apart
 from harness.backends.simulator.aio.launcher import WITH_SPARES
 from harness.backends.simulator.aio.modules import Finder, run_at_once
@@ -117,7 +117,19 @@ def install_patches(plan: Plan, subject: Subject, root: Path, spares: Spares) ->
     if watches_imports:
         import_effects.install(root)
         authorities.install()
-    for part in (ambient, thread_calls, logs, file_calls, descriptor_calls, fence, finder, native, openssl, tls):
+    for part in (
+        ambient,
+        thread_calls,
+        logs,
+        file_calls,
+        own_folders,
+        descriptor_calls,
+        fence,
+        finder,
+        native,
+        openssl,
+        tls,
+    ):
         part.install()
     macos.install()
     c_ares.install()

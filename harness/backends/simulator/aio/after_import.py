@@ -11,7 +11,7 @@ from typing import Any
 
 class _Finder:
     def __init__(self) -> None:
-        self.changes: dict[str, Callable[[Any], None]] = {}
+        self.changes: dict[str, list[Callable[[Any], None]]] = {}
         self._searching: set[str] = set()  # another finder may ask all finders, too
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
@@ -28,7 +28,8 @@ class _Finder:
             def execute_and_change(module: ModuleType) -> None:
                 execute(module)
                 if module.__name__ == name:  # an archive has one loader for all its modules
-                    self.changes[name](module)
+                    for change in self.changes[name]:
+                        change(module)
 
             vars(spec.loader)["exec_module"] = execute_and_change
         return spec
@@ -41,6 +42,6 @@ def after_import(name: str, change: Callable[[Any], None]) -> None:
     """Call `change` with each module of this name.  Call this after the other finders are installed."""
     if _finder not in sys.meta_path:
         sys.meta_path.insert(0, _finder)
-    _finder.changes[name] = change
+    _finder.changes.setdefault(name, []).append(change)
     if name in sys.modules:
         change(sys.modules[name])

@@ -31,7 +31,7 @@ from traceback import walk_stack
 from typing import Any, NamedTuple
 
 from harness.backends.simulator.aio import audit_hook, running
-from harness.backends.simulator.aio.disk import file_fence
+from harness.backends.simulator.aio.disk import file_fence, own_folders
 from harness.backends.simulator.aio.hashes import numbered_apart
 
 ALL_VARIABLES = b"="
@@ -172,9 +172,9 @@ def _spying(kind: type) -> type:
 
 
 def _is_excused() -> bool:
-    """`file_fence` asks the node about each path, but `_note_path` judges paths."""
+    """`file_fence` and `own_folders` ask the node about each path, but `_note_path` judges paths."""
     callers = [frame for frame, _ in islice(walk_stack(sys._getframe(2)), _CALLERS_SEEN)]
-    if callers[0].f_globals is vars(file_fence):
+    if callers[0].f_globals is vars(file_fence) or callers[0].f_globals is vars(own_folders):
         return True
     if callers[0].f_code.co_name == "_working_directory":
         return callers[2].f_globals.get("__name__") in _ONLY_FOR_DISPLAY  # the frame between them is `patch`

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from harness.backends.lookups import search_path
 from harness.backends.simulator.lockstep.kernel.go_code import processors_variable
+from harness.backends.simulator.lockstep.kernel.own_folders import TMP, OwnFolders
 from harness.plan.scheduling import Scheduling
 
 WORKERS = {"TOKIO_WORKER_THREADS": "4", "ASYNC_STD_THREAD_COUNT": "4"}
@@ -31,10 +32,11 @@ PATH_BYTES = 3000
 NO_DIRECTORY = b":/nonexistent"
 
 
-def environment_in(directory: Path) -> dict[str, str]:
-    """Return the environment of a program that works in `directory`.  It is also the home, so no run leaves a file."""
+def environment_in(directory: Path, folders: OwnFolders | None = None) -> dict[str, str]:
+    """Return the environment of a program.  Without `folders`, its home and its temporary files are in `directory`."""
     search_paths = {name: os.environ[name] for name in SEARCH_PATHS if name in os.environ}
-    return search_paths | FIXED | {"PATH": _padded(search_path()), "HOME": str(directory), "TMPDIR": str(directory)}
+    home, tmp = (folders.home.path, TMP) if folders else (directory, directory)
+    return search_paths | FIXED | {"PATH": _padded(search_path()), "HOME": str(home), "TMPDIR": str(tmp)}
 
 
 def environment_for(scheduling: Scheduling | None) -> dict[str, str]:

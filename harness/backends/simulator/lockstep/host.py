@@ -62,6 +62,14 @@ class LockstepHost(Host):
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
         self._observer(self.number, name, at, self.wall_start_ns + at, data)
 
+    def note_refused_write(self, path: str) -> None:
+        if path not in self._refused_writes:
+            self.log.write("harness", f"{path} is read-only, because it is outside the node's disk", self._loop.now)
+        super().note_refused_write(path)
+
+    def _is_starting(self) -> bool:
+        return self.why_not_ready() is not None
+
     def _program_offset_ns(self) -> int:
         """Return how far the wall clock is ahead of one that began at WALL_START_NS, as that of a program does."""
         return self.wall_start_ns - WALL_START_NS + self.wall_offset_ns

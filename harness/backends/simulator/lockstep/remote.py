@@ -9,6 +9,9 @@ from functools import partial
 from typing import NoReturn, cast
 
 from checkers.exposure.certificate_dates import REFUSED, refuses_dates
+from checkers.exposure.exposure import FOR_FILES_OUTSIDE
+from checkers.words import named_files
+from harness.backends.outside_disk import files_with_data
 from harness.backends.simulator.forked.channel import RunEnd
 from harness.backends.simulator.forked.remote import Remote
 from harness.backends.simulator.forked.trace import KeepingLoop
@@ -78,8 +81,13 @@ class LockstepRemote(Remote):
         self._fail_for_certificate(host, what)
         host.log_account()
         account = host.account()
+        advice = host.advice_on_start()
+        if refused := files_with_data(host.written_outside()):
+            advice.append(
+                f"the simulator kept it from writing outside its disk: {named_files(refused)}; {FOR_FILES_OUTSIDE}"
+            )
         failure = FailedStart(
-            "; ".join([f"node {host.number} {what}", *host.advice_on_start(), *account.clauses()]),
+            "; ".join([f"node {host.number} {what}", *advice, *account.clauses()]),
             log[-LOG_LINES_SHOWN:],
             node=host.number,
             problem=what,

@@ -47,7 +47,7 @@ class Entry(NamedTuple):
 
 
 class Files(Disk):
-    """`root` has the data directory `path`, and the node's temporary directory.
+    """`root` has the data directory `path`, and the node's home and temporary directory.
 
     `Machines` explains `flush_setup`.  `strict` draws what `strict_disks` adds, and is None in a plan without it.
     `Plan` explains `spares_only_native_files`.
@@ -70,6 +70,8 @@ class Files(Disk):
         self.root = path.parent
         self.cwd = str(path)
         self.now = now
+        self.own_folders: set[str] = set()
+        """The folders in `root` that stand for the home or for /tmp.  See `own_folders`."""
         self.handles = Handles()
         self.inodes: dict[int, Unsynced] = {}
         self.strict = strict
@@ -82,7 +84,7 @@ class Files(Disk):
         self._powered_until = 0
         self.step_at = 0
         """While a step on a file is reported, the program's time.  A power loss at that step comes at this time."""
-        self.watch = DiskWatch(self.root, lambda: self.sync_all(0)) if flush_setup else None
+        self.watch = DiskWatch([self.root], lambda: self.sync_all(0)) if flush_setup else None
         path.mkdir(parents=True)
 
     @property
@@ -249,6 +251,7 @@ class Files(Disk):
 
     def cloned_to(self, empty: Disk) -> Disk:
         assert isinstance(empty, Files)
+        empty.own_folders = set(self.own_folders)
         empty._fill(self.copy())
         empty.native = self.native
         empty.native_files.may_sync_any = self.native_files.may_sync_any
@@ -257,6 +260,7 @@ class Files(Disk):
     def _fill(self, entries: list[Entry]) -> None:
         confined.remove(self.root)
         self.path.mkdir(parents=True)
+        self.own_folders &= {str(entry.name) for entry in entries}
         self.inodes.clear()
         self.native_files.records.clear()
         self.names.clear()

@@ -18,7 +18,7 @@
     system_counter.py   lets the counter of an arm64 processor show virtual time
     project_path.py   shows the user's project at one path, so that a run repeats in a copy of it
     container.py   the namespaces of a container, and root.py its files
-    interfaces.py  the network interfaces of a machine, and own_tmp.py its /tmp
+    interfaces.py  the network interfaces of a machine, and own_folders.py its /tmp and its home
 
 To hold another call, move its name to a held row of `decisions/by_call.py`, and add a function with `@handles` to a
 module of `calls/`.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from contextlib import suppress
 from typing import NamedTuple
 
 from harness.backends.processors import PAGE_BYTES
@@ -55,9 +56,9 @@ def reach(thread: Thread, argument: PathArgument, *, follows: bool = False) -> s
     if not path:
         return ""
     if not path.startswith("/"):
-        return f"{_start_of(thread, argument)}/{path}"
+        return f"{_outer_start_of(thread, argument)}/{path}"
     path = OWN_PROCESS.sub(f"/proc/{process.pid}/", path)
-    return process.tmp.outer_of(path) if process.tmp else path
+    return process.folders.outer_of(path) if process.folders else path
 
 
 def reach_as_mounted(thread: Thread, argument: PathArgument, *, follows: bool) -> str:
@@ -100,6 +101,15 @@ def _start_of(thread: Thread, argument: PathArgument) -> str:
     """Return a link to the directory from which a relative path starts."""
     directory = AT_FDCWD if argument.directory is None else as_int(thread.arguments[argument.directory])
     return link_to(thread, directory)
+
+
+def _outer_start_of(thread: Thread, argument: PathArgument) -> str:
+    """As `_start_of`, but with our path of the machine's own folders, because the link has the program's path."""
+    link, folders = _start_of(thread, argument), thread.process.folders
+    with suppress(OSError):
+        if folders and (outer := folders.outer_of(os.readlink(link))).startswith(folders.prefixes):  # noqa: PTH115
+            return outer
+    return link
 
 
 def link_to(thread: Thread, descriptor: int) -> str:

@@ -85,7 +85,7 @@ class Process:
 
     def __init__(self, pid: int, parent: Process | None, launch: Launch) -> None:
         self.pid, self.parent = pid, parent
-        self.container, self.tmp = launch.container, launch.tmp
+        self.container, self.folders = launch.container, launch.folders
         self.own_pid = own_id(pid) if self.container else pid
         self.ids = self.container.ids if self.container else Ids()
         self.root: Root | None = self.container.root if self.container else None

@@ -16,7 +16,7 @@ from harness.backends.simulator.lockstep.kernel.abi import Call, open_pidfd, sys
 from harness.backends.simulator.lockstep.kernel.container import Container
 from harness.backends.simulator.lockstep.kernel.interfaces import NetworkNamespace
 from harness.backends.simulator.lockstep.kernel.isolation import DESCRIPTORS_MAX, become
-from harness.backends.simulator.lockstep.kernel.own_tmp import OwnTmp
+from harness.backends.simulator.lockstep.kernel.own_folders import OwnFolders
 from harness.backends.simulator.lockstep.kernel.project_path import fixed_program, with_fixed_path
 from harness.backends.simulator.lockstep.kernel.seccomp import install_filter
 
@@ -40,7 +40,7 @@ class Launch(NamedTuple):
     ids: tuple[int, int] | None = None
     """Another user and group, for a program that refuses to run as root."""
     network: NetworkNamespace | None = None
-    tmp: OwnTmp | None = None
+    folders: OwnFolders | None = None
     container: Container | None = None
     """With it, `command` and `directory` are paths in the container."""
     executable: str | None = None
@@ -51,6 +51,8 @@ class Launch(NamedTuple):
 
 def spawn(launch: Launch, seccomp_filter: bytes) -> tuple[int, int]:
     """Return the ids of the new process and of its listener.  The process is about to exec.  Raises OSError."""
+    if launch.folders is not None:
+        launch.folders.show_named([*launch.command, *launch.environment.values()])
     if launch.container is None:
         launch = _with_fixed_paths(launch)
     closed, closing = os.pipe()
@@ -133,8 +135,8 @@ def _enter_machine(launch: Launch) -> None:
         os.dup2(launch.stdio[2], 2)  # the program's log gets the reason if this fails
     if launch.network:
         launch.network.enter_for_good()
-    if launch.tmp:
-        launch.tmp.enter()
+    if launch.folders:
+        launch.folders.enter()
     if launch.container:
         launch.container.enter()
 

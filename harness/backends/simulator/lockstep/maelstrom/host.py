@@ -27,6 +27,9 @@ from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import Host, MakeNode
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
+from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
+from harness.backends.simulator.lockstep.kernel.machine.fence import Fence
+from harness.backends.simulator.lockstep.kernel.own_folders import OwnFolders
 from harness.backends.simulator.lockstep.maelstrom import labels
 from harness.backends.simulator.lockstep.maelstrom.pipes import PipedProgram
 from harness.backends.simulator.lockstep.maelstrom.services import ServiceLinks
@@ -105,8 +108,12 @@ class Life:
     def _start_program(self) -> None:
         self._after(HOLD_NS, self._stop_holding)
         self._after(INIT_NS, self._demand_init)
-        directory = self._mesh.empty_directory(self._host.number, of_twin=self._host.is_twin)
-        self.pipes.start(self._mesh.subject.maelstrom_command, directory, self._random, self._mesh.plan.scheduling)
+        machine = self._mesh.empty_directory(self._host.number, of_twin=self._host.is_twin)
+        (directory := machine / "data").mkdir()
+        fence = Fence([directory], None if why_not_isolated() else OwnFolders(machine), self._host.note_refused_write)
+        self.pipes.start(
+            self._mesh.subject.maelstrom_command, directory, fence, self._random, self._mesh.plan.scheduling
+        )
         self._host.adopt(self.pipes.program)
         self.pipes.run()
 

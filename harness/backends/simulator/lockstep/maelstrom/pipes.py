@@ -13,7 +13,9 @@ from random import Random
 from typing import Protocol
 
 from harness.backends.simulator.lockstep.environment import environment_for, environment_in
+from harness.backends.simulator.lockstep.kernel.calls import HANDLERS
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
+from harness.backends.simulator.lockstep.kernel.machine.fence import Fence
 from harness.backends.simulator.lockstep.kernel.program import Launch, Program, Stuck
 from harness.backends.simulator.lockstep.maelstrom.loopback import Loopback
 from harness.backends.simulator.loop import Loop
@@ -59,7 +61,9 @@ class PipedProgram:
         self._flooded_turns = 0.0
         self._sent_bytes = self._log_bytes = 0
 
-    def start(self, command: list[str], directory: Path, random: Random, scheduling: Scheduling | None = None) -> None:
+    def start(
+        self, command: list[str], directory: Path, fence: Fence, random: Random, scheduling: Scheduling | None = None
+    ) -> None:
         their_input, self._input = os.pipe()
         self._output, their_output = os.pipe()
         self._errors, their_errors = os.pipe()
@@ -67,14 +71,23 @@ class PipedProgram:
         self._poller = select.poll()
         self._poller.register(self._errors, select.POLLIN)  # first, so the log has what led to a message
         self._poller.register(self._output, select.POLLIN)
-        environment = environment_in(directory) | environment_for(scheduling)
-        launch = Launch(command, environment, directory, (their_input, their_output, their_errors))
+        environment = environment_in(directory, fence.folders) | environment_for(scheduling)
+        launch = Launch(
+            command, environment, directory, (their_input, their_output, their_errors), folders=fence.folders
+        )
         if why_not_isolated():
             self._loopback = Loopback(self._loop, directory, self.run)
         calls = self._loopback.calls if self._loopback else {}
+        fenced = fence.calls(calls)
         try:
             self.program = Program(
-                self._loop, launch, random, on_idle=self._on_idle, on_exit=self._on_exit, calls=calls
+                self._loop,
+                launch,
+                random,
+                on_idle=self._on_idle,
+                on_exit=self._on_exit,
+                calls=fenced,
+                unscheduled=fenced.keys() - {*HANDLERS, *calls},
             )
         finally:
             for descriptor in launch.stdio:

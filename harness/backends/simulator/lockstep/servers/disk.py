@@ -29,6 +29,7 @@ from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, opened
+from harness.backends.simulator.lockstep.kernel.own_folders import OwnFolders
 from harness.backends.simulator.lockstep.kernel.root import Root, path_behind
 from harness.backends.simulator.lockstep.servers.mapped import MappedFile
 from harness.backends.simulator.lockstep.servers.twin_disk import copy_directory
@@ -59,11 +60,13 @@ class Directory(Disk):
         path.mkdir(mode=0o700, parents=True)
         self.path = path.resolve()
         self.follows_changes = follows_changes
-        self.watch = DiskWatch(path, self._flush)
+        self._directories = [self.path]
+        self._folders: OwnFolders | None = None
+        self.watch = DiskWatch(self._directories, self._flush)
         self.root: Root | None = None
         """A running container has parts of the disk at other paths."""
         self._loop = loop
-        self._prefix = f"{self.path}/"
+        self._prefixes: tuple[str, ...] = (f"{self.path}/",)
         self._device = path.stat().st_dev
         # All by inode.  A file system in memory never gives a number to a second file.
         self._records: dict[int, Unsynced] = {}
@@ -71,10 +74,21 @@ class Directory(Disk):
         self._records_max = SPARE_RECORDS
         self._names = Names(random, self._records)
 
+    def add_folders(self, folders: OwnFolders) -> None:
+        """Make the machine's home and /tmp a part of this disk."""
+        self._folders = folders
+        self._directories += [folders.home.path, folders.tmp.path]
+        self._prefixes = tuple(f"{directory}/" for directory in self._directories)
+
+    def _entries(self) -> dict[Path, os.stat_result]:
+        return {top / name: status for top in self._directories for name, status in confined.entries(top).items()}
+
     def has(self, path: str) -> bool:
-        return f"{path}/".startswith(self._prefix)
+        return f"{path}/".startswith(self._prefixes)
 
     def source_of(self, path: str) -> str:
+        if self._folders is not None:
+            return self._folders.outer_of(path)
         return path if self.root is None else self.root.source_of(path)
 
     def find(self, descriptor: int) -> OpenFile | None:
@@ -177,7 +191,7 @@ class Directory(Disk):
             self.watch.note_write()
 
     def _forget_removed_files(self) -> None:
-        present = {status.st_ino for status in confined.entries(self.path).values()}
+        present = {status.st_ino for status in self._entries().values()}
         for inode in self._records.keys() - present:
             del self._records[inode]
             if inode in self._mapped:
@@ -273,12 +287,20 @@ class Directory(Disk):
         self.watch.stopped(wiped=fate == "wipe")
         if fate == "wipe":
             self._flush()
-            confined.remove(self.path)
-            self.path.mkdir(mode=0o700)
+            self._empty()
         if fate not in POWER_LOSSES:
             return end_program(Logs(self.path, self._names, self._files), self._records.values())
         self.watch.before_power_loss()
         return self._lose(self._random if fate == "torn" else None)
+
+    def _empty(self) -> None:
+        confined.remove(self.path)
+        self.path.mkdir(mode=0o700)
+        if self._folders is not None:
+            for directory in self._directories[1:]:  # these stay, because the clients have /tmp mounted
+                for entry in directory.iterdir():
+                    confined.remove(entry)
+            self._folders.fill()
 
     def _lose(self, tear: Random | None) -> Lost:
         logs = Logs(self.path, self._names, self._files)
@@ -290,8 +312,8 @@ class Directory(Disk):
     def _files(self) -> list[tuple[Path, Unsynced]]:
         """Return the regular files that have a record."""
         return [
-            (self.path / name, self._records[status.st_ino])
-            for name, status in confined.entries(self.path).items()
+            (path, self._records[status.st_ino])
+            for path, status in self._entries().items()
             if status.st_ino in self._records
         ]
 
@@ -305,14 +327,18 @@ class Directory(Disk):
         now, copies = self._loop.now, CopiedRecords()
         if not self.watch.is_installed:  # a power loss takes nothing of the set-up
             return copy_both_ways(self.path, folder, Names(Random(0), {}), {}, now=now, root=self.path, copies=copies)
+        root = self.path if self._folders is None else self.path.parent
         for inode, mapped in self._mapped.items():
             for change in mapped.peek_at_changes(now):
                 copies[self._records[inode]].add(change)
-        return copy_both_ways(self.path, folder, self._names, self._records, now=now, root=self.path, copies=copies)
+        return copy_both_ways(self.path, folder, self._names, self._records, now=now, root=root, copies=copies)
 
     def cloned_to(self, empty: Disk) -> Disk:
         assert isinstance(empty, Directory)
-        copy_directory(self.path, empty.path)
+        for original, copy in zip(self._directories, empty._directories, strict=True):
+            for link in copy.iterdir():
+                link.unlink()
+            copy_directory(original, copy)
         empty._sync_ns_range = self._sync_ns_range
         return empty
 

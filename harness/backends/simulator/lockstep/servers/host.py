@@ -46,12 +46,13 @@ from harness.backends.simulator.listing_order import ListingOrder, listing_order
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
 from harness.backends.simulator.lockstep.kernel.interfaces import NetworkNamespace
-from harness.backends.simulator.lockstep.kernel.isolation import allow_descriptors, unmount
+from harness.backends.simulator.lockstep.kernel.isolation import allow_descriptors
+from harness.backends.simulator.lockstep.kernel.machine.fence import Fence
 from harness.backends.simulator.lockstep.kernel.machine.file_attributes import FileAttributes
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
 from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities
 from harness.backends.simulator.lockstep.kernel.machine.named_pipes import NamedPipes
-from harness.backends.simulator.lockstep.kernel.own_tmp import OwnTmp
+from harness.backends.simulator.lockstep.kernel.own_folders import OwnFolders
 from harness.backends.simulator.lockstep.kernel.stuck import Stuck
 from harness.backends.simulator.lockstep.network import Interface
 from harness.backends.simulator.lockstep.servers.absent_calls import AbsentCalls
@@ -125,13 +126,17 @@ class ServerHost(LockstepHost):
             namespace=NetworkNamespace(f"{place.ip}/{mesh.address_of(number).partition('/')[2]}"),
             peers=mesh.places,
         )
-        tmp = self._make_tmp()
+        folders = self._make_folders()
+        fence = None
+        if folders is not None:
+            self.disk.add_folders(folders)
+            fence = Fence([place.data, place.shared], folders, self.note_refused_write)
         self._machine = Machine(
             loop=self._loop,
             place=self._place,
             network=self._interface,
             disk=self.disk,
-            file_identities=FileIdentities(self.disk.path.stat().st_dev, tmp),
+            file_identities=FileIdentities(self.disk.path.stat().st_dev, has_container=folders is None),
             file_times=mesh.file_times,
             file_attributes=mesh.file_attributes,
             named_pipes=mesh.named_pipes,
@@ -140,12 +145,13 @@ class ServerHost(LockstepHost):
             report=self._report,
             listing_order=mesh.listing_order_of(number),
             on_absent=lambda name: mesh.absent_calls.note(name, self._loop.now),
-            tmp=tmp,
+            folders=folders,
+            fence=fence,
             clock_ahead_ns=mesh.wall_start.ahead_ns,
         )
 
-    def _make_tmp(self) -> OwnTmp | None:
-        return OwnTmp(self._place.data.parent / "tmp")
+    def _make_folders(self) -> OwnFolders | None:
+        return OwnFolders(self._place.data.parent)
 
     def _report(self, action: str, path: str, before: bool) -> None:
         if self.watch is not None:
@@ -287,7 +293,10 @@ class ServerHost(LockstepHost):
         server, self._server = self._server, None
         if server is not None:
             self._steps_are_unfinished = bool(server.steps)
-        return super().kill(fate, spares_disk=spares_disk)
+        lost = super().kill(fate, spares_disk=spares_disk)
+        if fate != "keep" and self._machine.fence is not None:
+            self._machine.fence.clear_memory()
+        return lost
 
     def _ended(self, how: str) -> None:
         if self._is_leaving:
@@ -339,8 +348,6 @@ class ServerHost(LockstepHost):
 
     def _leave_machine(self) -> None:
         """Free what the machine has outside of its directory."""
-        if self._machine.tmp is not None:
-            unmount(self._machine.tmp.path)
         self._interface.close()
 
     def crashed(self, why: str) -> None:
@@ -396,7 +403,7 @@ class ServerHost(LockstepHost):
     def _note_answer(self, op: Op, answer: Answer) -> None:
         has_written = answer.outcome == "ok" and op.action != "read" and op.object
         if has_written and self._server is not None and self.disk.follows_changes:
-            self.disk.watch.ready()  # the node serves, whatever `ready` says
+            self.note_ready()  # the node serves, whatever `ready` says
 
     def _name_files(self, files: list[str]) -> list[str]:
         endpoints = {f"socket:[{inode}]": pair.endpoint for inode, pair in self._interface.pairs.by_inode.items()}
@@ -454,7 +461,10 @@ class ServerHost(LockstepHost):
         if problem is not None:
             self._look_after(ATTEMPT_EVERY_NS, server)
         elif server is self._server:
-            self.disk.watch.ready()
+            self.note_ready()
+
+    def note_ready(self) -> None:
+        self.disk.watch.ready()
 
     def _ask_if_ready(self, done: TellProblem) -> None:
         """Ask the client's `ready`.  Without that method, the node must answer a read or list its members."""

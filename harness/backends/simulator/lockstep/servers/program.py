@@ -16,6 +16,7 @@ from harness.backends.simulator.lockstep.kernel.calls import HANDLERS
 from harness.backends.simulator.lockstep.kernel.container import Container
 from harness.backends.simulator.lockstep.kernel.machine import users
 from harness.backends.simulator.lockstep.kernel.machine.facts import Facts
+from harness.backends.simulator.lockstep.kernel.machine.fence import Fence
 from harness.backends.simulator.lockstep.kernel.machine.file_attributes import FileAttributes
 from harness.backends.simulator.lockstep.kernel.machine.file_changes import FileChanges
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileFacts, FileTimes
@@ -26,7 +27,7 @@ from harness.backends.simulator.lockstep.kernel.machine.listings import Listings
 from harness.backends.simulator.lockstep.kernel.machine.named_pipes import NamedPipes
 from harness.backends.simulator.lockstep.kernel.machine.sockets import Sockets
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
-from harness.backends.simulator.lockstep.kernel.own_tmp import OwnTmp
+from harness.backends.simulator.lockstep.kernel.own_folders import OwnFolders
 from harness.backends.simulator.lockstep.kernel.program import Handler, Launch, Program
 from harness.backends.simulator.lockstep.network import Interface
 from harness.backends.simulator.lockstep.servers.disk import Directory
@@ -41,8 +42,8 @@ CHUNK_BYTES = 1 << 16
 class Machine(NamedTuple):
     """`random` seeds each program.  `report` gets the server's steps on its files, and `on_absent` its absent calls.
 
-    A machine has a `tmp` unless its server runs in a container.  `clock_ahead_ns` says how much later its wall
-    clock starts than at WALL_START_NS.
+    A machine has `folders` and a `fence` unless its server runs in a container.  `clock_ahead_ns` says how much
+    later its wall clock starts than at WALL_START_NS.
     """
 
     loop: Loop
@@ -58,7 +59,8 @@ class Machine(NamedTuple):
     report: Report = report_nothing
     listing_order: ListingOrder | None = None
     on_absent: Callable[[str], None] | None = None
-    tmp: OwnTmp | None = None
+    folders: OwnFolders | None = None
+    fence: Fence | None = None
     clock_ahead_ns: Callable[[], int] = lambda: 0
 
 
@@ -98,6 +100,8 @@ class NodeProgram:
         calls = with_disk(calls, machine.disk, changes, self._after, report)
         scheduled = {*HANDLERS, *self._sockets.calls(calls)}
         calls = changes.calls(calls) | machine.file_attributes.calls(machine.file_identities.disk_device)
+        if machine.fence is not None and channel is None:
+            calls = machine.fence.calls_of_server(calls)
         self._output, their_output = os.pipe()
         os.set_blocking(self._output, False)
         self.wires.watch(self._output, self._log_output)
@@ -188,7 +192,7 @@ class NodeProgram:
 def _client_calls(machine: Machine) -> dict[int, Handler]:
     """Clients keep no files, and Python's imports would make thousands of calls of `stat`."""
     calls = Facts(machine.place.name, machine.network.pairs).calls
-    if machine.listing_order is not None and machine.tmp is not None:
+    if machine.listing_order is not None and machine.folders is not None:
         calls |= Listings(machine.file_identities, machine.listing_order.place_of).calls
     return calls
 
@@ -205,10 +209,8 @@ def _server_calls(machine: Machine, ids: tuple[int, int] | None, inside: InConta
 
 
 def _on_machine(launch: Launch, machine: Machine) -> Launch:
-    environment = environment_in(machine.place.data.parent) | launch.environment
-    if machine.tmp is not None:
-        machine.tmp.show_named([*launch.command, *environment.values()])
-    return launch._replace(environment=environment, tmp=machine.tmp)
+    environment = environment_in(machine.place.data.parent, machine.folders) | launch.environment
+    return launch._replace(environment=environment, folders=machine.folders)
 
 
 def _in_container(launch: Launch, inside: InContainer) -> Launch:

@@ -121,10 +121,8 @@ ROWS = (
         "A server gets no real times, devices or free space.", "stat fstat lstat newfstatat statx statfs fstatfs"
     ),
     on_a_machine("The seed draws the order of a server's listings.", "getdents getdents64"),
-    passes(
-        "They only look, and a file never blocks for long.",
-        "pread64 preadv lseek access faccessat faccessat2 readlink readlinkat",
-    ),
+    on_a_machine("A server's home must not show its links to the real one.", "readlink readlinkat"),
+    passes("They only look, and a file never blocks for long.", "pread64 preadv lseek access faccessat faccessat2"),
     passes("It promises nothing durable.", "sync_file_range"),
     on_a_machine("They make named pipes, whose `open` can wait.", "mknod mknodat"),
     passes("A power loss keeps the rights of a file.", "chmod fchmod fchmodat"),

@@ -10,6 +10,7 @@ writes.py         those that change its content or its size
 allocations.py    `fallocate`
 aio_contexts.py   native AIO, whose reads, writes and syncs aio_requests.py carries out
 file_names.py     those that change its name
+fence.py          refuses changes outside of the machine.  Maelstrom's programs have it, too
 listings.py       the order of the names in a directory
 facts.py          the host name, and the files of /proc and /sys that would tell real figures
 kernel_settings.py   those that would tell the kernel's release and settings

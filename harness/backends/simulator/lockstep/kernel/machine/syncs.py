@@ -25,7 +25,7 @@ from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 MS_ASYNC, MS_SYNC = 1, 4
 ELSEWHERE_NS = 300_000
-"""The time of a sync outside the disk, as in /tmp.  No fault touches such a file."""
+"""The time of a sync outside the disk, as in `node.shared`.  No fault touches such a file."""
 
 
 class Outcome(NamedTuple):

@@ -1,0 +1,5 @@
+from notes import Notes
+
+
+async def start(node):
+    return Notes(node.data)
