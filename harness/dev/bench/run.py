@@ -228,6 +228,7 @@ BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "growth": _later("harness.dev.bench.growth"),
     "ticks": _later("harness.dev.bench.ticks"),
     "law_bridge": _later("harness.dev.bench.law_bridge"),
+    "redaction": _later("harness.dev.bench.redaction"),
 }
 
 
