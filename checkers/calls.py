@@ -24,6 +24,23 @@ class _Any:
 ANY: Any = _Any()
 
 
+READS = ("r", "read")
+
+
+def answers_each_step(steps: Any, asked: Any) -> bool:
+    """Return whether a transaction's completion has the [f, key, value] that it was `asked`, but for what it read."""
+    try:
+        at = 0
+        for f, key, value in steps:
+            asked_f, asked_key, asked_value = asked[at]
+            if f != asked_f or key != asked_key or (value != asked_value and f not in READS):
+                return False
+            at += 1  # faster than zip or enumerate for so few steps
+        return at == len(asked)
+    except (ValueError, TypeError, LookupError):
+        return False
+
+
 class Call(msgspec.Struct, gc=False):
     """An operation that has happened, or may have.  It precedes the calls that start after its end.
 

@@ -15,6 +15,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from checkers.calls import answers_each_step
 from checkers.history import HistoryError
 from checkers.jepsen import edn
 from checkers.jepsen.failed_writes import with_failed_writes
@@ -74,7 +75,18 @@ class Question:
         calls = split_keys(self.calls) if self.split else self.calls
         if not self.model:
             return [replace(call, value=plain(call.value), result=plain(call.result)) for call in calls]
+        if self.model not in AS_WRITTEN:
+            _require_same_steps(calls)
         return _completed(calls, notes) if self.completions and self.model not in AS_WRITTEN else calls
+
+
+def _require_same_steps(calls: list[Call]) -> None:
+    """Raise HistoryError for a transaction whose completion has other steps than its invocation."""
+    for call in calls:
+        is_comparable = call.action == "txn" and call.ok and call.value is not None and call.result is not None
+        if is_comparable and call.result != call.value and not answers_each_step(call.result, call.value):
+            problem = f"{named(call.line)} was asked {show(call.value)}, but answered {show(call.result)}"
+            raise HistoryError(f"{problem}; a completion has each step of its invocation")
 
 
 def _changed(calls: list[Call]) -> list[int]:

@@ -25,6 +25,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from checkers.calls import answers_each_step
 from checkers.linear.values import Truth
 from checkers.places import all_named, named, place_data
 from checkers.transactions.cycles import EXAMPLES
@@ -161,9 +162,9 @@ class Scan(ABC):
                     self._add_unacknowledged(line, asked, instant_before, earlier)
                     take(txn if kind == "info" else -txn, _writes(asked))
                     continue
-                if not _repeats(steps, asked):
+                if not answers_each_step(steps, asked):
                     asked = self._checked(asked, invoked_at)
-                    if not _repeats(_whole(steps), asked):  # nobody can tell what has happened, as after a timeout
+                    if not answers_each_step(_whole(steps), asked):  # its outcome is unknown, as after a timeout
                         self.outcomes["info"] += 1
                         self._add_unacknowledged(line, asked, instant_before, earlier)
                         take(txn, _writes(asked))
@@ -367,20 +368,6 @@ def _with_sets(value: Any) -> Any:
     return plain(value)
 
 
-def _repeats(steps: Any, asked: Any) -> bool:
-    """Whether both are lists of whole steps, and differ only in what was read."""
-    try:
-        at = 0
-        for f, key, value in steps:
-            asked_f, asked_key, asked_value = asked[at]
-            if f != asked_f or key != asked_key or (f != "r" and value != asked_value):
-                return False
-            at += 1  # faster than zip or enumerate for so few steps
-        return at == len(asked)
-    except (ValueError, TypeError, LookupError):
-        return False
-
-
 def _whole(steps: Any) -> Steps | None:
     """A read may lack its third place.  None if these are no steps."""
     if not isinstance(steps, list | tuple) or not all(isinstance(step, list | tuple) for step in steps):
@@ -409,7 +396,7 @@ def _answered(overtaken: dict[Any, list[Invocation]], process: Any, last: Invoca
     if last is not None:
         waiting.append(last)
     answer = _whole(steps)
-    matches = (at for at, (_, asked, _, _) in enumerate(waiting) if _repeats(answer, _whole(asked)))
+    matches = (at for at, (_, asked, _, _) in enumerate(waiting) if answers_each_step(answer, _whole(asked)))
     invocation = waiting.pop(next(matches, -1))
     if not waiting:
         del overtaken[process]
