@@ -6,6 +6,7 @@ import asyncio
 import re
 import threading
 import traceback
+import weakref
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
@@ -38,7 +39,8 @@ class Exceptions:
     def of_task(self, task: asyncio.Task[Any], at: int) -> None:
         """Report a task whose exception no code has asked for.  `task.exception()` would count as such a question."""
         assert task._exception is not None
-        if role := getattr(task, "knhk_role", None):
+        role = getattr(task, "knhk_role", None)
+        if role and not _is_in_unawaited_gather(task):
             self.unhandled(role, task._exception, at)
         else:
             self.unhandled(f"the task {getattr(task.get_coro(), '__qualname__', '')}", task._exception, at, task)
@@ -78,13 +80,24 @@ class Exceptions:
 
     def note_awaited(self, at: int) -> None:
         """Tell which of the reported tasks the program has awaited after all."""
-        for name in [name for name, task in self._unawaited.copy().items() if not task._log_traceback]:
+        for name in [name for name, task in self._unawaited.copy().items() if not has_failed_unnoticed(task)]:
             del self._unawaited[name]
             self._tell("awaited", at, {"task": name})
 
     def _is_expected(self, error: BaseException) -> bool:
         names = (name for kind in type(error).__mro__ for name in _names(kind))
         return isinstance(error, FROM_FAULTS) or not self._expected.isdisjoint(names)
+
+
+def has_failed_unnoticed(task: asyncio.Task[Any]) -> bool:
+    """Return whether the task has ended with an exception that the program has not asked for."""
+    return task._log_traceback or _is_in_unawaited_gather(task)
+
+
+def _is_in_unawaited_gather(task: asyncio.Task[Any]) -> bool:
+    """`gather` takes the exception of its task, and keeps it until the program awaits the result of `gather`."""
+    gathering = getattr(task, "knhk_gathering", lambda: None)()
+    return gathering is not None and gathering._log_traceback and gathering._exception is task._exception
 
 
 def name_of_thread(thread: threading.Thread) -> str:
@@ -162,6 +175,7 @@ def mark_tasks() -> None:
         begin(self, children, **options)
         for child in children:
             child.knhk_role = "a task of gather"
+            child.knhk_gathering = weakref.ref(self)
 
     gathering.__init__ = gathers
     asyncio.StreamReaderProtocol.connection_made = connection_made  # type: ignore[method-assign]

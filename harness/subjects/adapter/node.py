@@ -21,7 +21,7 @@ from harness.subjects.adapter.adapter import JOIN, Host, WrongAdapter, first_to_
 from harness.subjects.adapter.addresses import for_set_up
 from harness.subjects.adapter.channel import Channel, answer_calls, as_json
 from harness.subjects.adapter.environment import set_environment
-from harness.subjects.adapter.exceptions import Exceptions, mark_tasks, traceback_of
+from harness.subjects.adapter.exceptions import Exceptions, has_failed_unnoticed, mark_tasks, traceback_of
 from harness.subjects.adapter.log import PRINT, capture
 from harness.subjects.adapter.own_hooks import report_of
 from harness.subjects.adapter.program import Program
@@ -81,7 +81,7 @@ class ReportingLoop(asyncio.SelectorEventLoop):
             self.call_later(AWAITED_S, self._report, task, time.monotonic_ns())
 
     def _report(self, task: asyncio.Task[Any], ended: int) -> None:
-        if task._log_traceback:
+        if has_failed_unnoticed(task):
             self._exceptions.of_task(task, ended)
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:

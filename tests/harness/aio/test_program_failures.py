@@ -78,6 +78,16 @@ def test_only_an_unexpected_end_of_an_unawaited_task_is_an_anomaly(tmp_path, bac
     assert all(started.t <= run.evidence.phases[0][1].t for started in run.evidence.told("started"))
 
 
+@pytest.mark.parametrize(
+    ("then", "is_anomaly"), [("pass", True), ("await asyncio.wait([gathered]); gathered.exception()", False)]
+)
+def test_a_task_of_a_gather_that_nothing_awaits_is_in_the_background(tmp_path, then, is_anomaly):
+    source = FAILING.replace("eval(how)", f"self.all = gathered = asyncio.gather(fail(KeyError())); {then}")
+    with alone(tmp_path, "sim", source.replace("def end(", "async def end(")) as cluster:
+        cluster[0].invoke("end")
+    assert ("crashes/task-failed" in failing_anomalies(cluster.result.verdict)) == is_anomaly
+
+
 def test_a_valid_run_shows_its_exceptions(tmp_path):
     run = run_alone(a_program(tmp_path, starting_with("asyncio.get_running_loop().call_later(1, lambda: 1 / 0)")))
     assert run.verdict.validity == "valid" and "line 3, in <lambda>" in summary_lines(run.history, run.verdict)[-2]

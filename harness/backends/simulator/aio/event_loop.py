@@ -35,7 +35,7 @@ from harness.backends.simulator.aio.threads import Threads
 from harness.backends.simulator.aio.wakeups import BusySlots, put_timers_last
 from harness.backends.simulator.tcpip.endpoint import Callback, Endpoint
 from harness.backends.simulator.tcpip.stack import FIRST_DESCRIPTOR, Stack
-from harness.subjects.adapter.exceptions import Exceptions
+from harness.subjects.adapter.exceptions import Exceptions, has_failed_unnoticed
 
 if TYPE_CHECKING:
     from _typeshed import FileDescriptorLike
@@ -144,12 +144,12 @@ class NodeLoop(Numbered, BaseSelectorEventLoop):
     def _report(self, task: asyncio.Task[Any]) -> None:
         ended = self._failed_at.pop(id(task), self._node.now)
         self._tasks.pop(id(task), None)
-        if task._log_traceback:  # asyncio would tell this only when the task is freed, which may be never
+        if has_failed_unnoticed(task):  # asyncio would tell this only when the task is freed, which may be never
             self._node.exceptions.of_task(task, ended)
 
     def report_tasks(self) -> None:
         """Report the failed tasks that are not reported yet.  Call this when the node or the run ends."""
-        failed = [task for task in self._tasks.values() if task._log_traceback]
+        failed = [task for task in self._tasks.values() if has_failed_unnoticed(task)]
         for task in failed:
             self._report(task)
 
