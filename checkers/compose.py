@@ -28,7 +28,7 @@ from checkers.exposure.disk_causes import disk_notes
 from checkers.exposure.half_closes import half_close_notes
 from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.spared_files import spared_files, spared_words
-from checkers.history import FIRST_LINE, Complete, Header, History, ObjectEntry, gc_disabled
+from checkers.history import FIRST_LINE, MORE_TIME, Complete, Header, History, ObjectEntry, gc_disabled
 from checkers.linear import leases
 from checkers.linear import runs as linearizable
 from checkers.long_wait import with_late_and_stuck
@@ -91,7 +91,7 @@ from checkers.verdict import (
     words_of,
     worst,
 )
-from checkers.words import named_files
+from checkers.words import counted, named_files
 
 _ALL = (
     decisions.CHECKER,
@@ -182,6 +182,8 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
             notes.append(own_load.message)
         else:
             problems.append(own_load)
+    if more_time := len(list(evidence.told(MORE_TIME))):
+        notes.append(f"other programs filled the machine, so the nodes got {counted(more_time, 'more deadline')}")
     if problems:
         results.append(result("run", [], unknown=problems))
     notes = [*(wait_notes or deadline_notes(evidence, results)), *error_notes(evidence, results), *notes]
@@ -238,7 +240,7 @@ def _results(
 ) -> list[CheckResult]:
     results = []
     for name, options in asked.items():
-        its_evidence = _copied(history) if name in custom else evidence  # a user's checker might change what it gets
+        its_evidence = _copied(history, name) if name in custom else evidence
         results.append(_result(_named(name, custom), its_evidence, options))
     if evidence.forgets_from is not None:
         kept = History(history.header, history.events[: evidence.forgets_from - FIRST_LINE])
@@ -288,9 +290,9 @@ def read_options(
     return options
 
 
-def _copied(history: History) -> Evidence:
+def _copied(history: History, checker: str) -> Evidence:
     """Evidence for one checker of a user.  What it changes there reaches neither the store nor other checkers."""
-    return Evidence(msgspec.json.decode(msgspec.json.encode(history), type=History))
+    return Evidence(msgspec.json.decode(msgspec.json.encode(history), type=History), workload=checker)
 
 
 def _named(name: str, custom: Mapping[str, Checker]) -> Checker:
@@ -320,7 +322,7 @@ def _before_restarts(found: CheckResult, checker: Checker, kept: History, option
     """The result for a subject that is not durable.  `kept` is the history until its first restart."""
     if not (checker.needs_all_data and found.anomalies):
         return found
-    earlier = _result(checker, Evidence(kept), options)
+    earlier = _result(checker, Evidence(kept, workload=checker.name), options)
     if earlier.anomalies:
         return earlier
     names = ", ".join(dict.fromkeys(anomaly.name for anomaly in found.anomalies))

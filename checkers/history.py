@@ -86,6 +86,7 @@ accepted.
         start-failed   {starting_seed}: the simulated nodes did not start, although they do with that seed
         recover     {error}: the adapter's `recover` has returned, or has failed with this error
         backlog     {}: acknowledged writes were still arriving at the deadline, which begins again
+        more-time   {}: the deadline begins again, because other programs have filled the machine
         quiet       {for_ns}: no node has got a request for so long since the heal.  The final reads follow
         long-wait   {out_of_work}: the final reads lacked a write, and were repeated until now (`checkers.long_wait`)
         alone, still-alone, alone-ended, never-alone   the turn of a worker (`checkers.service.workers`)
@@ -121,9 +122,8 @@ accepted.
         traffic     {bytes}: the bytes sent on all links, as the relay or the simulator counted them
         memory      {rss_bytes}: the memory of the node's processes, as its machine reports it
         heap        {parts}: the bytes that each attribute of the node holds, as the simulator measured them
-        starved     {for_ns, own, held_up}: the node's machine had no idle CPU for that long, until this event.
-                    own: the run would have filled the machine alone. held_up: one of its processes waited much for a
-                    CPU. Each is false if it is missing
+        starved     {for_ns, own}: the node's machine had no idle CPU for that long, until this event.
+                    own: the run would have filled the machine alone. It is false if it is missing
         harness-stood-still   {for_ns}: the harness could do nothing for that long, until this event. Only a real run
                     that judges latency records it, as an event of node 0
         shared-state  {names}: the simulated nodes of a class have changed these variables of the class or its module.
@@ -203,7 +203,11 @@ _MANY_OBJECTS = 1_000_000
 LATENCY_MS_MAX = 1e9
 """The greatest latency of a network, eleven days one way.  It keeps computed bounds finite."""
 
-BACKLOG, QUIET = "backlog", "quiet"
+BACKLOG, MORE_TIME, QUIET = "backlog", "more-time", "quiet"
+BEYOND_BACKEND = "beyond_backend"
+"""The key in the evidence of a fault that only another backend can carry out on this subject.  It has the reason."""
+NOTHING_TO_HIT = "nothing_to_hit"
+"""The key in the evidence of a fault that no backend could carry out on this subject.  It has the reason."""
 ENDS_LOAD = "ends_load"
 """The key in the evidence of a fault that has ended the load before its planned time."""
 RECOVERY = "recovery"

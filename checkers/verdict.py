@@ -45,6 +45,15 @@ class Anomaly(msgspec.Struct, frozen=True):
     data: dict[str, Any] = {}
 
 
+DIRECTION = "direction"
+"""In the data of an anomaly about a number.  A lost write and a doubled one differ only in this, and are two bugs."""
+
+
+def direction_of(value: float, lowest: float) -> dict[str, str]:
+    """Return the DIRECTION of a number that is outside of a range, which begins at `lowest`."""
+    return {DIRECTION: "too low" if value < lowest else "too high"}
+
+
 class Doubt(NamedTuple):
     """A reason for unknown: something was late while the machine had no idle CPU.  `load` says who filled it."""
 

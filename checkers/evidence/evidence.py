@@ -34,14 +34,15 @@ from checkers.evidence.load import NO_PROCESSOR as NO_PROCESSOR
 from checkers.evidence.load import Starved, doubt
 from checkers.evidence.operations import Operation
 from checkers.evidence.reach import Reach
-from checkers.evidence.serving import Serving, serving
+from checkers.evidence.serving import Serving, is_refusal, serving
 from checkers.evidence.spans import FOREVER, Condition, Span
 from checkers.evidence.stops import Stops
-from checkers.evidence.stuck import are_stuck
+from checkers.evidence.stuck import MORE_TIME_MAX, have_answered_for_long, since_last_change
 from checkers.evidence.wipes import Wipes
 from checkers.history import (
     BACKLOG,
     FIRST_LINE,
+    MORE_TIME,
     RECOVERY,
     Complete,
     Event,
@@ -95,10 +96,15 @@ class Evidence:
 
     `operations` are in the order of their completions.  `unfinished` are those without a completion.  The requests
     after the final reads are only in `recovery`, because no final read can show their writes.
+
+    If the evidence is for the checker of a user's `workload`, then `ops` leaves out the objects of other workloads.
     """
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: History, workload: str = "") -> None:
         self.header: Header = history.header
+        objects = history.header.objects
+        own_objects = {entry.name for entry in objects if workload and entry.workload == workload}
+        self._foreign_objects = {entry.name for entry in objects} - own_objects if own_objects else set()
         self.events: list[Event] = history.events
         self.operations: list[Operation] = []
         self.unfinished: list[Operation] = []
@@ -134,7 +140,13 @@ class Evidence:
         """
         if outcome not in (None, "ok", "fail", "info"):
             raise ValueError(f'outcome is "ok", "fail" or "info", and not {outcome!r}')
-        operations = chain(self.operations, self.unfinished) if object is None else chain(*self.on(object))
+        operations: Iterable[Operation]
+        if object is None:
+            operations = (
+                op for op in chain(self.operations, self.unfinished) if op.object not in self._foreign_objects
+            )
+        else:
+            operations = chain(*self.on(object))
         wanted = (
             op for op in operations if op.object and action in (None, op.action) and outcome in (None, op.outcome)
         )
@@ -247,12 +259,12 @@ class Evidence:
     def healed(self) -> int | None:
         """The time from which the deadline counts.
 
-        It is that of the heal, of an adapter's `recover` before the final reads, of the last sign of a backlog, or
-        of the last job that was submitted again.
+        It is that of the heal, of an adapter's `recover` before the final reads, of the last sign of a backlog, of
+        the last job that was submitted again, or of the last time that a busy machine gave the nodes more time.
         """
         times = [phase.t for _, phase in self.phases if phase.phase == "heal"]
         times += [call.event.t for call in self.told("recover") if call.number < (self.begun("final") or FOREVER)]
-        times += [sign.event.t for sign in self.told(BACKLOG, RESENT)]
+        times += [sign.event.t for sign in self.told(BACKLOG, RESENT, MORE_TIME)]
         return max(times, default=None)
 
     @cached_property
@@ -263,12 +275,15 @@ class Evidence:
             return None
         read = max((op.end_ns for op in self.operations if op.final), default=self.end)
         busy = self.starvation(Span(healed, read)) or self.starvation(Span(healed, self.end))
-        polls = (op for op in self.ops() if not op.invoke.by_client and healed <= op.start_ns and op.end_ns <= read)
+        heal = max((phase.t for _, phase in self.phases if phase.phase == "heal"), default=healed)
+        polls = (op for op in self.ops() if not op.invoke.by_client and heal <= op.start_ns and op.end_ns <= read)
         return None if busy is None or self.are_stuck(polls, self.header.core) else busy
 
     def are_stuck(self, requests: Iterable[Operation], nodes: Collection[int]) -> bool:
         """Whether the answers to these requests show that no load explains what the nodes still lack or refuse."""
-        return are_stuck(requests, nodes, self.header.deadline.total_ns, self.starved)
+        has_had_all_time = len(self._told[MORE_TIME]) >= MORE_TIME_MAX
+        telling = list(requests) if has_had_all_time else since_last_change(requests)
+        return have_answered_for_long(telling, nodes, self.header.deadline.total_ns)
 
     @cached_property
     def crashes(self) -> list[Told]:
@@ -290,9 +305,13 @@ class Evidence:
             names = {entry.name for entry in self.header.objects if entry.type == type}
             asked = [op for op in self.operations if op.object in names and op.invoke.by_client]
             first_fault = next((number for number, _ in self.faults), FOREVER)
-            elects = any(check.name == "linearizable" for check in self.header.checks) or any(
-                fault.get("leader") for fault in self.header.plan.get("faults", ())
-            )
+            plan = self.header.plan
+            follows_leader = any(op.get("leader") for op in plan.get("operations", ()) if op["object"] in names)
+            if follows_leader:  # the load then asks no follower, so only the harness's own requests can be refused
+                own = (op for op in self.operations if op.object in names and not op.invoke.by_client)
+                asked += filter(is_refusal, own)
+            is_linearizable = any(check.name == "linearizable" for check in self.header.checks)
+            elects = follows_leader or is_linearizable or any(fault.get("leader") for fault in plan.get("faults", ()))
             self._serving[type, action] = serving(asked, action, self.header.core, first_fault, elects=elects)
         return self._serving[type, action]
 
@@ -368,12 +387,7 @@ class Evidence:
     def starved(self) -> list[Starved]:
         """The times when the machine of a node had no idle CPU."""
         return [
-            Starved(
-                event.node,
-                Span(event.t - event.data["for_ns"], event.t),
-                own=bool(event.data.get("own")),
-                held_up=bool(event.data.get("held_up")),
-            )
+            Starved(event.node, Span(event.t - event.data["for_ns"], event.t), own=bool(event.data.get("own")))
             for event in self.told("starved")
         ]
 

@@ -1,7 +1,8 @@
 """The times when the machine had no idle CPU, and whose load filled it.
 
-A node without a CPU is late, so lateness in such a time is unknown and not invalid.  If the load came from
-outside the run, another try may decide.  If the run itself filled the machine, the load may be a part of the bug.
+A node without a CPU is late, so it gets more time (`stuck`).  Other lateness in such a time is unknown.
+If the load came from outside the run, another try may decide.  If the run itself filled the machine, the load may be a
+part of the bug.
 """
 
 from __future__ import annotations
@@ -18,21 +19,17 @@ OWN_LOAD = "the run itself filled the machine"
 
 
 class Starved(NamedTuple):
-    """A time when the machine of `node` had no idle CPU.
-
-    `own`: the run would have filled it alone.  `held_up`: some process of the run waited long for a CPU.
-    """
+    """A time when the machine of `node` had no idle CPU.  `own`: the run would have filled it alone."""
 
     node: int
     span: Span
     own: bool
-    held_up: bool = False
 
 
 def lasted(starved: Iterable[Starved], when: Span) -> int:
     """How much of `when` these times cover (ns), on the machine where they cover most."""
     covered: Counter[int] = Counter()
-    for node, span, *_ in starved:
+    for node, span, _ in starved:
         covered[node] += max(0, min(span.end, when.end) - max(span.begin, when.begin))
     return max(covered.values(), default=0)
 

@@ -1,10 +1,8 @@
 """Tells nodes that are stuck from nodes that a busy machine has made late.
 
-A node that answers promptly has a CPU.  If all nodes do so for long, and no answer changes, then more CPUs
-would not have helped.  So a full machine excuses neither a node that stays behind, nor one that refuses each request.
-
-An error counts as an answer only if it comes from the node.  A server may also refuse promptly while it works hard to
-start.  So errors do not count in times when a process of the run waited long for a CPU.
+A busy machine gives the nodes more time: the deadline after the heal begins again, at most MORE_TIME_MAX times.  After
+that, a node that answers is not late, and its answers are judged.  The same holds sooner if no answer has changed for
+long.  A refusal or an error is an answer, too, if it comes from the node.
 
 Cannot see: a node that is stuck and lets its clients time out.  On a full machine, that run is unknown.
 """
@@ -12,47 +10,39 @@ Cannot see: a node that is stuck and lets its clients time out.  On a full machi
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise
 from typing import Any
 
-from checkers.evidence.load import Starved
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import is_refusal, is_unanswered
 
+MORE_TIME_MAX = 2
 STUCK_DEADLINES = 1.5
 STUCK_NS_MAX = 30_000_000_000
 """Nodes are stuck after STUCK_DEADLINES deadlines, or after this time if their deadline is long."""
-PROMPT_NS = 100_000_000
 GAP_DEADLINES = 0.5
-"""A node had a CPU between two prompt answers that are at most so many deadlines apart."""
+"""A node had a CPU between two answers that are at most so many deadlines apart."""
 _NO_CONTACT = re.compile(r"connect|time-? ?out|timed out|broken pipe|unreachable|closed|\bEOF", re.IGNORECASE)
 
 
-def are_stuck(requests: Iterable[Operation], nodes: Collection[int], deadline_ns: int, starved: list[Starved]) -> bool:
-    """Whether each of `nodes` has answered promptly for long enough since any answer last changed.
+def have_answered_for_long(requests: Sequence[Operation], nodes: Collection[int], deadline_ns: int) -> bool:
+    """Whether each of `nodes` has kept answering for so long that it is not late.  `requests` are in order."""
 
-    `requests` are in the order of their completions, and the result of a read of a set is a whole list.
-    """
-    unchanged = _since_last_change(requests)
-    held_up = [time.span for time in starved if time.held_up]
-
-    def is_prompt(op: Operation) -> bool:
-        if op.end_ns - op.start_ns > PROMPT_NS:
-            return False
-        return op.ok or (_is_from_node(op) and not any(begin <= op.end_ns <= end for begin, end in held_up))
-
-    def prompt_ns(node: int) -> int:
-        steps = pairwise(op for op in unchanged if op.node == node)
-        gaps = (later.end_ns - earlier.end_ns for earlier, later in steps if is_prompt(earlier) and is_prompt(later))
+    def answering_ns(node: int) -> int:
+        answers = (op for op in requests if op.node == node and _is_answered(op))
+        gaps = (later.end_ns - earlier.end_ns for earlier, later in pairwise(answers))
         return sum(gap for gap in gaps if gap <= GAP_DEADLINES * deadline_ns)
 
     enough_ns = min(STUCK_DEADLINES * deadline_ns, STUCK_NS_MAX)
-    return bool(nodes) and all(prompt_ns(node) > enough_ns for node in nodes)
+    return bool(nodes) and all(answering_ns(node) > enough_ns for node in nodes)
 
 
-def _since_last_change(requests: Iterable[Operation]) -> list[Operation]:
-    """Return the requests after the last ok answer that differs from the node's previous one to that request."""
+def since_last_change(requests: Iterable[Operation]) -> list[Operation]:
+    """Return the requests after the last ok answer that differs from the node's previous one to that request.
+
+    `requests` are in the order of their completions, and the result of a read of a set is a whole list.
+    """
     previous: dict[tuple[int, str, str, str], Any] = {}
     unchanged: list[Operation] = []
     for op in requests:
@@ -66,6 +56,6 @@ def _since_last_change(requests: Iterable[Operation]) -> list[Operation]:
     return unchanged
 
 
-def _is_from_node(failed: Operation) -> bool:
+def _is_answered(op: Operation) -> bool:
     """A client library also raises an exception if it cannot reach its server."""
-    return is_refusal(failed) or not (is_unanswered(failed) or _NO_CONTACT.search(failed.complete.error or ""))
+    return op.ok or is_refusal(op) or not (is_unanswered(op) or _NO_CONTACT.search(op.complete.error or ""))

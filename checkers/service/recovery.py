@@ -20,8 +20,8 @@ An adapter's `recover` starts the deadline again, and a note says that it was ne
 The result is unknown if one of these is true:
 
     - `recover` failed.
-    - The machine had no idle CPU for half of the time waited.  Nodes that answer promptly and never change are
-      still invalid.
+    - The machine had no idle CPU for half of the time waited, and a node did not answer at all.  Nodes that keep
+      refusing, or keep giving errors, get more time and are then invalid.
     - The requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
     - A fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
     - A write succeeded only in a last try, for which the harness waits half a deadline.  This does not apply to an

@@ -18,7 +18,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.traits import Traits
 from checkers.values.balances import WRONG_BALANCE, Bounds
-from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
+from checkers.verdict import Anomaly, CheckResult, Reason, direction_of, no_final_read, result
 
 NAME = "bank"
 WRONG_TOTAL, NIL_BALANCE = "wrong-total", "nil-balance"
@@ -51,7 +51,10 @@ def _wrong_total(read: Operation) -> Anomaly | None:
     if not _are_balances(read.result):
         return Anomaly(NIL_BALANCE, f"{where}, which is no map from accounts to integers", [read.number], data)
     total = sum(read.result.values())
-    return Anomaly(WRONG_TOTAL, f"{where}, with a total of {total} and not 0", [read.number], data) if total else None
+    if not total:
+        return None
+    message = f"{where}, with a total of {total} and not 0"
+    return Anomaly(WRONG_TOTAL, message, [read.number], data | direction_of(total, 0))
 
 
 def _wrong_balance(read: Operation, transfers: list[Operation]) -> Iterator[Anomaly]:

@@ -8,9 +8,8 @@ hash of the commits that it has accepted, and a hash of its values.
     `diverged`                    the final digests of the core nodes differ, or their final reads do
     `late`                        the core nodes became equal later than the deadline
 
-If the machine had no idle CPU for at least half of the time since the heal, the result is unknown in place of
-`diverged` or `late`.  It stays invalid if the nodes answer promptly and their different values do not change for
-STUCK_DEADLINES deadlines.
+If other programs fill the machine, the nodes get up to two more deadlines.  Nodes that answer are then judged.  If a
+node does not answer, or if the run itself fills the machine, the result is unknown in place of `diverged` or `late`.
 
 Cannot see: what happens between two digests, and a value that is wrong in the same way on every node.
 
@@ -24,7 +23,6 @@ Objects are read in turn.  The time that a read waits for its turn does not make
 from __future__ import annotations
 
 import re
-from itertools import pairwise
 from typing import Any, NamedTuple
 
 from checkers.checker import Checker, Options
@@ -33,8 +31,7 @@ from checkers.evidence.differences import LatestValues
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
-from checkers.evidence.stuck import STUCK_DEADLINES
-from checkers.history import BACKLOG, NOT_CONVERGED, QUIET, Deadline
+from checkers.history import BACKLOG, MORE_TIME, NOT_CONVERGED, QUIET, Deadline
 from checkers.traits import Property, Traits
 from checkers.types import TYPES
 from checkers.values.equal_reads import EqualReads
@@ -84,7 +81,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         polls = [digest for digest in digests if digest.event > heal.event and digest.node in in_core]
         equal_since = _one_root_since(polls, len(core))
         if equal_since is not None:
-            took_ns = equal_since - heal.t
+            took_ns = max(0, equal_since - heal.t)
             figures["converged_after_ms"] = took_ns / 1e6
             figures["intervals"] = -(-took_ns // deadline.interval_ns)  # rounded up
             figures["intervals_allowed"] = deadline.total_ns // deadline.interval_ns
@@ -92,8 +89,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
                 apart.append(_late(took_ns, deadline, _last_disagreement(polls)))
         waited = Span(heal.t, max((digest.t for digest in final.values()), default=heal.t))
         if starvation := evidence.starvation(waited):
-            is_stuck = starvation.load == "outside" and equal_since is None and _stuck(polls, core, deadline)
-            if not is_stuck:
+            requests = (op for op in evidence.operations if op.action == "digest" and op.number > heal.event)
+            if starvation.load == "own" or not evidence.are_stuck(requests, core):
                 unknown += [starvation.about(anomaly.message) for anomaly in apart]
                 apart = []
     notes = _observers_notes(evidence, has_anomaly=bool(apart))
@@ -104,12 +101,14 @@ class _Heal(NamedTuple):
     event: int
     """The number of the first heal's event."""
     t: int
-    """The time of the last heal."""
+    """The time of the last heal, or that at which a busy machine has last let the deadline begin again."""
 
 
 def _heal_of(evidence: Evidence) -> _Heal | None:
     heals = [_Heal(number, phase.t) for number, phase in evidence.phases if phase.phase == "heal"]
-    return _Heal(heals[0].event, heals[-1].t) if heals else None
+    if not heals:
+        return None
+    return _Heal(heals[0].event, max([heals[-1].t, *(more.event.t for more in evidence.told(MORE_TIME))]))
 
 
 def _final_differences(evidence: Evidence, digests: list[_Digest], final: dict[int, _Digest]) -> list[Anomaly]:
@@ -193,24 +192,6 @@ def _one_root_since(digests: list[_Digest], nodes: int) -> int | None:
         elif since is None:
             since = one.t
     return since
-
-
-def _stuck(polls: list[_Digest], core: list[int], deadline: Deadline) -> bool:
-    """Whether every core node had enough time with a CPU after the last change of any root.
-
-    A node had a CPU between two answers that are at most one round of gossip apart.
-    """
-    polls_of: dict[int, list[_Digest]] = {node: [] for node in core}
-    for poll in polls:
-        polls_of[poll.node].append(poll)
-    steps = [list(pairwise(own)) for own in polls_of.values()]
-    changed = max((new.t for pairs in steps for old, new in pairs if old.root != new.root), default=0)
-    round_ns = deadline.interval_ns + deadline.exchange_ns
-    return all(
-        sum(new.t - old.t for old, new in pairs if old.t >= changed and new.t - old.t <= round_ns)
-        > STUCK_DEADLINES * deadline.total_ns
-        for pairs in steps
-    )
 
 
 def _last_disagreement(polls: list[_Digest]) -> list[int]:

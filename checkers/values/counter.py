@@ -1,6 +1,6 @@
 """Counter: every read is within the possible range, and at the end all nodes have the same correct value.
 
-    `out-of-bounds`  a read is outside of its range
+    `out-of-bounds`  a read is outside of its range. Too high and too low count as two failures
     `unequal-final`  the final reads of the core nodes differ
     `stale-read`     with `fresh_reads`: a read lacks what any node had acknowledged or shown before it began
 
@@ -35,7 +35,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.wipes import Wipe
 from checkers.traits import Traits
 from checkers.values.fresh_reads import STALE_READ, WENT_BACK, stale_counter_reads, went_back_notes
-from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
+from checkers.verdict import Anomaly, CheckResult, Reason, direction_of, no_final_read, result
 
 NAME = "counter"
 
@@ -145,7 +145,7 @@ def _judge_reads(evidence: Evidence, reads: list[_Read]) -> tuple[list[Anomaly],
                 continue
         events = [operation.invoked_at, operation.completed_at]
         data = {"object": invoke.object, "nodes": [invoke.node], "value": value, "bounds": [*own]}
-        anomalies.append(Anomaly("out-of-bounds", said, events, data))
+        anomalies.append(Anomaly("out-of-bounds", said, events, data | direction_of(value, own.lower)))
     return anomalies, unknown
 
 
@@ -188,6 +188,7 @@ def _judge_finals(name: str, finals: dict[int, Operation], bounds: _Bounds) -> l
         if not bounds.lower <= value <= bounds.upper:
             said = f"{name}: node {node} ends with {value}, {_expected(bounds.lower, bounds.upper, value)}"
             data = {"object": name, "nodes": [node], "value": value, "bounds": [*bounds]}
+            data |= direction_of(value, bounds.lower)
             anomalies.append(Anomaly("out-of-bounds", said, [finals[node].number], data))
     return anomalies
 

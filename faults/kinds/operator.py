@@ -1,6 +1,7 @@
 """Operator: one of the subject's `operator_actions` is carried out on a node, such as a defragmentation.
 
-`harness.run.faults.operator` calls the client's method.  The fault took effect if the method returned.
+`harness.run.faults.operator` calls the client's method.  The fault took effect if the leader then changed.  Otherwise
+the output says only that the method was called.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ from faults.kinds.kill import FILE_DAMAGES
 from faults.kinds.signer import OFFER as SIGNERS_OFFER
 from faults.planned import all_capabilities
 from harness.subjects.hooks import why_no_lies
-from harness.subjects.subject import Subject, no_previous, not_tolerated
+from harness.subjects.subject import Subject, no_previous, not_claimed, not_tolerated
 
 Support = Mapping[str, str | None]
 """Each capability, such as "cut" or "kill-wipe", with the reason against it.  A possible one has None."""
@@ -59,6 +59,8 @@ def support_of(backend: str, subject: Subject, has: Collection[str], against: Su
     if not subject.kind.has_adapter:
         no_sockets = f"{name} is {subject.kind.noun}, and {{faults}} need a program with an adapter"
         against |= dict.fromkeys(_needing(Need.SOCKETS), no_sockets)
+    if "power-loss" in subject.unclaimed:
+        against |= dict.fromkeys(("kill-lose-unsynced", "kill-torn"), not_claimed(subject, "power-loss"))
     if not subject.data_files:
         against |= dict.fromkeys(_needing(Need.DATA_FILES), f"{name} names no data_files, which {{faults}} need")
     if not subject.networked:

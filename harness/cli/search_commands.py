@@ -23,13 +23,14 @@ from harness.outcome.conclusion import conclude
 from harness.outcome.junit import write_junit
 from harness.outcome.ledger import ExpectedClaim, Ledger
 from harness.outcome.needed_claims import give_up_lines
-from harness.outcome.testable import claims_to_test
+from harness.outcome.testable import claims_of_named_campaigns, claims_to_test
 from harness.outcome.words import reason_lines
 from harness.plan.bundled import campaign_file, large
 from harness.plan.campaign import Transport
 from harness.project import find_project
 from harness.run.records.store import note_presented, read_verdict
 from harness.search.distributed.search_record import SearchRecorder
+from harness.search.other_backends import OtherBackends
 from harness.search.scheduling.redundant_campaigns import without_redundant
 from harness.search.scheduling.shard import UNSHARDED, Shard
 from harness.search.search import search
@@ -41,7 +42,6 @@ from harness.search.timed_sweep import (
     KnownFailureScope,
     SweepOptions,
     campaigns_to_sweep,
-    real_time_campaigns_of,
     sweep_for,
 )
 from harness.search.work import CampaignProgress, Until, Work
@@ -79,14 +79,15 @@ def sweep(
             campaigns.append(CampaignProgress.of(path, where, its_seeds, named=is_named, shard=shard))
     except BadInput as error:  # the campaigns before it still get their results
         unreadable = error
-    work = Work(campaigns, jobs, store, inline=jobs == 1)
+    work = Work(campaigns, jobs, store, inline=jobs == 1, announces_failures=True)
     work.totals.ledger.shard = shard.label
     recording = None
     if store is not None:
         asked = {"--seeds": f"{seeds[0]}-{seeds[-1]}", "the campaigns": _names(paths, is_named=is_named)}
         recording = SearchRecorder(store, where.subject, shard, backend=where.backend, options=asked)
-    if not is_named:
-        work.totals.ledger.claims = _claims_of(campaigns, where)
+    ledger = work.totals.ledger
+    ledger.claims = claims_of_named_campaigns(where.subject) if is_named else _claims_of(campaigns, where)
+    ledger.must_test_claims, ledger.more_time = not is_named, "more --seeds"
     ended: set[CampaignProgress] = set()
     printed = 0
     try:
@@ -95,6 +96,11 @@ def sweep(
             while printed < len(campaigns) and campaigns[printed] in ended:  # scripts expect the order of the arguments
                 _say_ended(campaigns[printed].result, printed + 1, len(campaigns), as_json=as_json)
                 printed += 1
+        if not is_named and unreadable is None and ledger.runs:
+            on_other_backends = _test_on_other_backends(where, work, first_seed=seeds[0])
+            for progress in on_other_backends:
+                _say_ended(progress.result, 1, 1, as_json=as_json)
+            campaigns += on_other_backends
         if not as_json:
             _shrink_distinct_failures(campaigns)
     except KeyboardInterrupt:
@@ -118,6 +124,17 @@ def sweep(
         recording.end(work.totals.ledger, work.totals.coverage, [(progress.campaign, where) for progress in campaigns])
     _write_junit(junit, work.totals, where)
     return work.totals.exit_code
+
+
+def _test_on_other_backends(where: RunTarget, work: Work, *, first_seed: int) -> list[CampaignProgress]:
+    """Test the claims that the backend of `work` could not test, and return the campaigns that ran for that."""
+    ran: list[CampaignProgress] = []
+
+    def run(campaigns: Sequence[CampaignProgress]) -> None:
+        ran.extend(search(Work(campaigns, 1, work.store, work.totals, announces_failures=True), Until()))
+
+    OtherBackends(where, work.totals.ledger, first_seed, run).test_claims()
+    return list(dict.fromkeys(ran))
 
 
 def _names(paths: Sequence[Path], *, is_named: bool) -> str:
@@ -195,7 +212,7 @@ def timed_sweep(
 ) -> int:
     """Run new seeds of the campaigns until the time is over, or for `runs` seeds, and print the distinct failures.
 
-    Without `only_this_backend`, a claim that the simulator cannot measure gets a run on real nodes.
+    With `only_this_backend`, known failures that need other real nodes are not replayed.
     """
     begun = time.monotonic()
     is_plain = with_large  # no campaign was named
@@ -220,7 +237,7 @@ def timed_sweep(
             must_test_claims=is_plain,
             obstacles=obstacles,
             named=not is_plain,
-            real_time_campaigns=real_time_campaigns_of(chosen) if is_plain and not only_this_backend else (),
+            home=where if is_plain else None,
             runs=runs,
             shard=shard,
         ),

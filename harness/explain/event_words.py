@@ -19,6 +19,7 @@ from checkers.exposure.lies import BELIEVED, HOOK_FAILED, HOOK_UNCONFIRMED, LIED
 from checkers.exposure.warm_up import WARM_UP
 from checkers.history import (
     FIRST_LINE,
+    MORE_TIME,
     QUIET,
     Element,
     Event,
@@ -260,6 +261,8 @@ class EventWords:
             return never_written_words(msgspec.convert(data, NeverWritten))
         if name == UNDONE:
             return f"loses its power, which undoes {in_brief(msgspec.convert(data, Undone))}"
+        if name == MORE_TIME:
+            return "gets a further deadline, as all nodes do, because other programs have filled the machine"
         if name == "starved":
             cause = "; the run alone needs them all" if data.get("own") else ""
             busy = duration(data["for_ns"] / 1e9)

@@ -8,10 +8,12 @@ from typing import Any
 import msgspec
 
 from checkers.exposure import exposure
+from checkers.exposure.calls import only_called
 from checkers.history import FaultEvent, Header, History, Invoke, NodeEvent
 from checkers.verdict import CheckResult, Verdict
 from checkers.words import clip, counted, duration
 from faults.kinds.kind import BaseFault
+from faults.kinds.operator import OPERATOR, Operator
 from faults.kinds.reactive import ReactiveFault
 from faults.planned import PlannedFault
 from harness.backends.support import kind_named
@@ -40,6 +42,8 @@ class FaultSummary(msgspec.Struct):
     what: str
     effects: int = 0
     seconds: float | None = None
+    only_called: str = ""
+    """The method that the fault has called, if nothing has shown an effect of it."""
 
 
 def hits_on_subject(verdict: Verdict) -> dict[str, int]:
@@ -65,6 +69,11 @@ def faults_of(history: History, verdict: Verdict | None = None) -> list[FaultSum
     for id, needs in _needs(history, events).items():
         if id in faults and faults[id].kind != "custom":
             faults[id].kind = " + ".join(dict.fromkeys(map(kind_named, needs))) or faults[id].kind
+    for planned in _planned_faults(history):
+        if isinstance(planned.fault, Operator) and planned.fault.action:
+            faults[planned.id].kind = faults[planned.id].kind.replace(OPERATOR.shown, planned.fault.action)
+    for id, words in only_called(events).items():
+        faults[id].only_called = words
     begun: dict[str, int] = {}
     for event in (event for event in events if event.fault in faults):
         fault, hits = faults[event.fault], event.evidence.get("bites")
@@ -81,9 +90,12 @@ def faults_of(history: History, verdict: Verdict | None = None) -> list[FaultSum
 
 def _needs(history: History, events: list[FaultEvent]) -> dict[str, list[str]]:
     """Return the capabilities of each fault.  They tell a power loss from a kill, and latency from loss."""
-    planned = msgspec.convert(history.header.plan.get("faults", []), list[PlannedFault])
     injected = {event.fault: str(event.evidence.get("needs", "")).split(",") for event in events if event.entry}
-    return injected | {fault.id: _own_needs(fault.fault) for fault in planned}
+    return injected | {fault.id: _own_needs(fault.fault) for fault in _planned_faults(history)}
+
+
+def _planned_faults(history: History) -> list[PlannedFault]:
+    return msgspec.convert(history.header.plan.get("faults", []), list[PlannedFault])
 
 
 def _own_needs(fault: BaseFault) -> list[str]:
@@ -183,10 +195,15 @@ def _operations(history: History) -> int:
 def _faults(faults: list[FaultSummary]) -> str:
     if not faults:
         return "none"
-    effective = [fault for fault in faults if fault.effects > 0]
-    idle = [fault for fault in faults if fault.effects <= 0]
+    effective = [fault for fault in faults if fault.effects > 0 and not fault.only_called]
     text = f"{len(effective)} of {len(faults)} took effect"
-    return text + (f": {_kinds(effective)}" if effective else "") + (f"; no effect: {_kinds(idle)}" if idle else "")
+    if effective:
+        text += f": {_kinds(effective)}"
+    if called := dict.fromkeys(fault.only_called for fault in faults if fault.only_called):
+        text += f"; only called: {', '.join(called)}"
+    if idle := [fault for fault in faults if fault.effects <= 0]:
+        text += f"; no effect: {_kinds(idle)}"
+    return text
 
 
 def _kinds(faults: list[FaultSummary]) -> str:

@@ -118,7 +118,7 @@ def run_night(
 ) -> tuple[Path, Night]:
     """Search for failures for `seconds`, and add the result to nights.jsonl.  Return the night's store and the result.
 
-    `subject` is the file of the mesh, or None for the reference mesh.  With `backend`, campaigns run only there.  Old
+    `subject` is the file of the mesh, or None for the reference mesh.  With `backend`, the search runs only there.  Old
     stores are removed.  `ledger` gets all outcomes.  The seeds begin at `first_seed`, or after those of the last night
     if that is later.  A `shard` has its own seeds.  Only the first does what has no new seeds: the acceptance test, the
     known bugs and the laws.  Raises BadInput.
@@ -136,6 +136,8 @@ def run_night(
     store = new_store(nights)
     recording = SearchRecorder(store, tested, shard, backend=backend or "", options={})
     real.shard = simulated.shard = shard
+    if backend is not None:  # otherwise each backend has its own sweep
+        real.home = simulated.home = where_to(backend, subject)
     next_listed_seeds = earlier[-1].next_listed_seeds if earlier else {}
     real.next_listed_seeds = simulated.next_listed_seeds = next_listed_seeds
     if earlier:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from harness.nightly.crdt_laws import CRDT_LAWS, laws_answer
+from checkers.words import counted
 from harness.nightly.record import Part, Properties
 from harness.outcome.ledger import Check, ClaimEvidence, ExpectedClaim, Ledger
+
+CRDT_LAWS = "CRDT laws"
 
 
 def add_checks(ledger: Ledger, parts: Iterable[Part]) -> None:
@@ -20,8 +22,21 @@ def add_laws(ledger: Ledger, properties: Properties) -> None:
     ledger.claims[CRDT_LAWS] = ExpectedClaim(says="each CRDT type keeps its laws", obstacle=properties.left_out)
     if properties.left_out:
         return
-    status, answer = laws_answer(properties)
-    words = answer.partition(": ")[2].removesuffix(".")
-    if status in ("partly", "not tested") and ledger.more_time:
-        words += f"; that needs {ledger.more_time}"
-    ledger.evidence[CRDT_LAWS] = ClaimEvidence(held=int(status == "kept"), broken=int(status == "broken"), words=words)
+    evidence = ledger.evidence[CRDT_LAWS] = _evidence_of(properties)
+    if not (evidence.held or evidence.broken or properties.broke_off) and ledger.more_time:
+        evidence.words += f"; that needs {ledger.more_time}"
+
+
+def _evidence_of(properties: Properties) -> ClaimEvidence:
+    if properties.failed:
+        first, *others = properties.failed
+        return ClaimEvidence(broken=1, words=f"{first}, and {len(others)} more" if others else first)
+    if properties.broke_off:
+        return ClaimEvidence(words="pytest broke off before their end")
+    tried = [examples for examples in properties.crdt.values() if examples]
+    if not tried:
+        return ClaimEvidence(words="the time was over before the first property")
+    held = f"{len(tried)} of {len(properties.crdt)} properties held, in {counted(sum(tried), 'example')}"
+    if missing := len(properties.crdt) - len(tried):
+        return ClaimEvidence(words=f"{held}. Without an example: {missing}")
+    return ClaimEvidence(held=1, words=f"{held}. Each had at least {counted(min(tried), 'example')}")

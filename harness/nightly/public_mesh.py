@@ -54,7 +54,7 @@ def plan_public_sweep(night_s: float, backends: Sequence[str], jobs: int | None)
             simulated.append((campaign, where))
         else:
             real.append((campaign, where))
-    options = SweepOptions(simulated, jobs, real_time_campaigns=real) if simulated else SweepOptions(real, jobs)
+    options = SweepOptions(simulated, jobs, one_run_first=real) if simulated else SweepOptions(real, jobs)
     return PublicSweep(options, SHARE * night_s, left_out)
 
 

@@ -4,22 +4,18 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from typing import Literal
 
 import msgspec
 
 from harness.dev.bench.ticks import CommitCost
 from harness.nightly.commit import Commit
 from harness.nightly.latest import NAME as NAME
-from harness.outcome.conclusion import ClaimRow
+from harness.outcome.claim_rows import ClaimRow
 from harness.outcome.ledger import Result
 
 NIGHTS = "nights.jsonl"
 LAWS = "laws"
 """The name of the part that has all property tests."""
-
-Status = Literal["broken", "unknown", "not tested", "partly", "kept"]
-"""The result for a promise."""
 
 
 class Part(msgspec.Struct, frozen=True):

@@ -22,7 +22,8 @@ Some rules may leave out every seed of a campaign.  That cannot make a claim hol
     evidence        which claims a run has tested or broken
     actions         whether each action of the workload has ever succeeded
     ledger          the outcomes of one search, added up by campaign and by claim
-    conclusion      the result of the search
+    claim_rows      the result of each claim
+    conclusion      the result of the search, which all outputs only render
     words, junit    the conclusion as text, and as a JUnit file
     needed_claims   advice on withdrawing a claim that a failure has broken
 

@@ -1,7 +1,7 @@
 """Lists the attacks that the Byzantine nodes of a run carried out, for the summary of the claim `byzantine`.
 
-That claim has held only against the attacks that were tried.  So its row in the summary names them, for example as
-"twins only; signatures not tested".  A worker calls `attacks_in` for each run, and `conclusion` describes the union.
+That claim holds only if an attack on signatures was among them.  Otherwise a row with a narrower name, such as
+"byzantine: twins", says what has held.  A worker calls `attacks_in` for each run, and `claim_rows` describes the union.
 """
 
 from __future__ import annotations
@@ -56,13 +56,13 @@ def _attacks_of(planned: PlannedFault, result: Result) -> Iterator[str]:
             yield SIGNED_LIES
 
 
+def has_attack_on_signatures(attacks: Collection[str]) -> bool:
+    return any(attack in SIGNATURE_ATTACKS for attack in attacks)
+
+
 def describe_attacks(attacks: Collection[str]) -> str:
-    """Return a phrase such as "twins only; signatures not tested", or "" if there were no attacks."""
-    if not attacks:
-        return ""
+    """Return a phrase such as "twins, a wrong key", or "" if there were no attacks."""
     named = [attack for attack in attacks if not attack.startswith(STRATEGY)]
     if strategies := len(attacks) - len(named):
         named.append(f"{strategies} of the mesh's strategies")
-    if any(attack in SIGNATURE_ATTACKS for attack in attacks):
-        return ", ".join(named)
-    return f"{', '.join(named)} only; signatures not tested"
+    return ", ".join(named)

@@ -18,12 +18,15 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from checkers.compose import CHECKERS, traits_of
+from checkers.exposure.calls import only_called
+from checkers.history import BEYOND_BACKEND, NOTHING_TO_HIT
 from checkers.long_wait import LATE, LOSSES, STUCK
 from checkers.service import failover, latency, recovery, workers
 from checkers.traits import Property
 from checkers.verdict import Anomaly, CheckResult
 from faults.kinds import kind_of
 from faults.kinds.failover import Failover
+from faults.kinds.operator import Operator
 from faults.planned import PlannedFault
 from harness.backends.registry import has_virtual_time
 from harness.explain.summary import hits_on_subject
@@ -32,11 +35,8 @@ from harness.plan.plan import Plan, fault_nodes
 from harness.run.execution import Result
 from harness.subjects.claims import (
     FAILOVER,
-    NOT_THE_SPECIFICATIONS,
-    ONLY_THE_FILES,
     RECOVERY,
     RESETS,
-    TICK_BUDGETS,
     Claim,
     Needs,
 )
@@ -99,7 +99,10 @@ def facts_of_run(result: Result, effective_kinds: Collection[str]) -> Facts:
     """Return the facts of a finished run.  `effective_kinds` are the kinds of the faults that took effect."""
     plan = result.plan
     hits = hits_on_subject(result.verdict)
-    effective = [planned for planned in plan.faults if hits.get(planned.id)]
+    called = only_called(event for _, event in result.evidence.faults)
+    # An operator's action without a known effect tests nothing.  A change of members also restarts its node.
+    idle = {planned.id for planned in plan.faults if planned.id in called and isinstance(planned.fault, Operator)}
+    effective = [planned for planned in plan.faults if hits.get(planned.id) and planned.id not in idle]
     succeeded = [op for op in result.evidence.operations if op.ok and op.invoke.by_client]
     served = {op.object for op in succeeded}
     passed = {check.checker for check in result.verdict.results if _has_passed(check)}
@@ -188,29 +191,45 @@ def node_away(plan: Plan) -> tuple[int, int] | None:
 
 
 def impossible_claims(claims: Sequence[Claim], result: Result) -> dict[str, str]:
-    """Return the claims whose own short run has shown that the backend cannot test them, each with the reason.
+    """Return the claims whose own short run has shown that their fault has nothing to hit, each with the reason.
+
+    For example, a program that looks up no names cannot get a wrong address.
+    """
+    own_claims = [claim for claim in claims if result.plan.campaign in claim.runs]
+    return _reasons_by_claim(own_claims, result, key=NOTHING_TO_HIT)
+
+
+def claims_beyond_backend(claims: Sequence[Claim], result: Result) -> dict[str, str]:
+    """Return the claims that this run has shown to need another backend, each with the reason.
 
     For example, the simulator learns only during a run that native code writes the files, so that a simulated power
     loss cannot affect them.
     """
+    return _reasons_by_claim(claims, result, key=BEYOND_BACKEND)
+
+
+def _reasons_by_claim(claims: Sequence[Claim], result: Result, *, key: str) -> dict[str, str]:
+    """Return what the evidence of a fault has under `key`, by each claim that needs such a fault."""
     kinds = fault_kinds(result.plan)
-    own_claims = [claim for claim in claims if result.plan.campaign in claim.runs and not claim.needs.types]
-    impossible: dict[str, str] = {}
+    reasons: dict[str, str] = {}
     for _, event in result.evidence.faults:
-        if reason := event.evidence.get("skipped"):
+        if reason := event.evidence.get(key):
             kinds_of_fault = set(kinds.get(event.fault, ()))
-            impossible |= {
-                claim.name: str(reason) for claim in own_claims if kinds_of_fault.intersection(claim.needs.faults)
-            }
-    return impossible
+            needing = [claim for claim in claims if kinds_of_fault.intersection(claim.needs.faults)]
+            reasons |= {claim.name: str(reason) for claim in needing if not claim.needs.types}
+    return reasons
 
 
-def claim_caveats(result: Result) -> dict[str, str]:
-    """Return a caveat for each claim that held in this run, but in a weaker form than a reader might assume."""
-    for check in result.verdict.results:
-        if check.figures.get("specification_exceeded_by", 0) > 1:
-            return {TICK_BUDGETS: ONLY_THE_FILES if check.figures.get("claimed") else NOT_THE_SPECIFICATIONS}
-    return {}
+def claim_caveats(claims: Sequence[Claim], result: Result) -> dict[str, str]:
+    """Return a caveat for each claim whose fault has only called a method in this run."""
+    called = only_called(event for _, event in result.evidence.faults)
+    caveats: dict[str, str] = {}
+    for planned in result.plan.faults:
+        if planned.id in called:
+            names = set(_fault_aliases([planned])) - {"leader"}
+            caveat = f"only called: {called[planned.id]}"
+            caveats |= {claim.name: caveat for claim in claims if names.intersection(claim.needs.faults)}
+    return caveats
 
 
 def broken_claims(claims: Sequence[Claim], result: Result, facts: Facts) -> list[str]:

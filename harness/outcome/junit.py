@@ -2,7 +2,8 @@
 
 Each claim, campaign and check is a test case, and one more case stands for the search as a whole.  A failed case has a
 `failure` element, with the description of its anomaly and its schedule.  An unknown case has an `error` element.  So
-the file has one of these two exactly if the search did not pass.  An accepted bug is a skipped test.
+the file has one of these two exactly if the search did not pass.  An expected failure, such as an accepted
+bug, is a skipped test.
 """
 
 from __future__ import annotations
@@ -12,8 +13,8 @@ from pathlib import Path
 from typing import NamedTuple
 from xml.etree import ElementTree
 
-from harness.outcome.conclusion import ClaimRow, Reason, conclude
-from harness.outcome.ledger import CampaignTally, Ledger
+from harness.outcome.conclusion import Reason, conclude
+from harness.outcome.ledger import CampaignTally, ClaimEvidence, Ledger
 from harness.outcome.words import describe_accepted
 from harness.support.errors import BadInput
 from harness.support.output import plain
@@ -52,11 +53,10 @@ def _build_suite(ledger: Ledger, subject: str, seconds: float) -> ElementTree.El
     suite = ElementTree.Element("testsuite", name=plain(subject), time=f"{seconds:.3f}")
     for row in conclusion.claims:
         own_reasons = [reason for reason in reasons if reason.topic == "claim" and reason.name == row.name]
-        failure = _Failure()
-        if row.state == "broken" and row.counts:
-            own_reasons.append(Reason("failed", "claim", row.detail))
-            failure = _failure_in(ledger.evidence[row.name].broken_in, ledger)
-        _add_case(suite, f"{subject}.claims", row.name, own_reasons, failure, skipped=_why_claim_is_skipped(row))
+        failure = _failure_in(ledger.evidence.get(row.name, ClaimEvidence()).broken_in, ledger)
+        skipped = "" if row.state == "held" else f"{row.state}: {row.evidence}"
+        case = _add_case(suite, f"{subject}.claims", row.name, own_reasons, failure, skipped=skipped)
+        case.set("status", plain(f"{row.state}: {row.evidence}"))
     for name, campaign in ledger.campaigns.items():
         own_reasons = [reason for reason in reasons if reason.name == name and reason.topic not in ("claim", "check")]
         failure = _failure_in(name, ledger)
@@ -73,10 +73,6 @@ def _build_suite(ledger: Ledger, subject: str, seconds: float) -> ElementTree.El
     return suite
 
 
-def _why_claim_is_skipped(row: ClaimRow) -> str:
-    return "" if row.state == "held" else row.detail
-
-
 def _why_campaign_is_skipped(campaign: CampaignTally) -> str:
     if campaign.judged:
         return ""
@@ -85,7 +81,7 @@ def _why_campaign_is_skipped(campaign: CampaignTally) -> str:
 
 def _add_case(
     suite: ElementTree.Element, group: str, name: str, reasons: list[Reason], failure: _Failure, *, skipped: str = ""
-) -> None:
+) -> ElementTree.Element:
     """Add a test case.  It fails if there are `reasons`, and is otherwise skipped if `skipped` has a message."""
     case = ElementTree.SubElement(suite, "testcase", classname=plain(group), name=plain(name))
     if reasons:
@@ -96,3 +92,4 @@ def _add_case(
         ElementTree.SubElement(case, tag, message=plain(message)).text = "\n".join(map(plain, lines))
     elif skipped:
         ElementTree.SubElement(case, "skipped", message=plain(skipped))
+    return case

@@ -23,7 +23,7 @@ from harness.outcome.actions import ActionCounts, add_actions
 from harness.outcome.outcome import Judged, LeftOut, Lost, Outcome
 from harness.outcome.rules import RuleName
 from harness.outcome.seed_result import SeedResult
-from harness.subjects.claims import BYZANTINE, FAILOVER
+from harness.subjects.claims import BYZANTINE, FAILOVER, SPECIFIED_TICKS
 
 K = TypeVar("K")
 Result = Literal["passed", "unknown", "failed"]
@@ -159,8 +159,10 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
     """Those of `runs` that must pass before the claim holds, because no other campaign tests their part of it."""
     obstacle: str = ""
     """Why this search cannot test it."""
-    blocked_by_file: bool = False
-    """Whether the backend could test it, and only another key of the subject file prevents that."""
+    is_owed: bool = msgspec.field(default=False, name="blocked_by_file")
+    """Whether the `obstacle` makes the search unknown.  Otherwise the subject file leaves its fault nothing to hit."""
+    if_untestable: str = ""
+    """The advice for the case that it is owed, and that no backend here can test it."""
     later_runs: tuple[str, ...] = ()
     """For a claim that is made by default: the campaigns that test it, if the search has time for them."""
     how_to_give_up: str = ""
@@ -181,7 +183,7 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
             needed_runs=list(dict.fromkeys([*self.needed_runs, *other.needed_runs])),
             obstacle=obstacle,
             no_resets=self.no_resets if other.no_resets else "",
-            blocked_by_file=bool(obstacle) and (self.blocked_by_file or other.blocked_by_file),
+            is_owed=self.is_owed and other.is_owed,
         )
 
 
@@ -192,6 +194,12 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
     """The number of valid runs that tested the claim."""
     caveat: str = ""
     """A limit on what "held" means here."""
+    backends: dict[str, list[str]] = {}
+    """The backends of the runs in which the claim has "held", and of those in which it was "broken"."""
+    beyond_backend: dict[str, str] = {}
+    """The backends that runs have shown to be unable to test the claim, each with the reason."""
+    factor: float = 0.0
+    """For a budget that is only measured: the greatest multiple of it that a run has taken."""
     attacks: list[str] = []
     """For the claim `byzantine`: the attacks that took effect in the `held` runs."""
     broken: int = 0
@@ -203,7 +211,7 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
     accepted: dict[str, int] = {}
     """For each accepted bug, the number of runs in which it broke the claim.  `broken` does not include these."""
     impossible: str = ""
-    """Why the backend cannot test the claim, as its short run has shown."""
+    """Why the claim's fault has nothing to hit in the subject, as its short run has shown."""
     in_doubt: str = ""
     """Names a failed run that had the claim's fault, but was not shrunk to show whether the failure depends on it."""
     words: str = ""
@@ -224,12 +232,25 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
         remaining = ([node for node in range(size) if node not in away] for size, away in self.nodes_away.items())
         return min(remaining, key=len, default=[])
 
+    @property
+    def needs_other_backend(self) -> bool:
+        """Whether a run has shown that its backend cannot test the claim, and no other backend has tested it."""
+        return bool(self.beyond_backend) and self.beyond_backend.keys() >= set(self.backends.get("held", ()))
+
+    def add_backends(self, state: str, *backends: str) -> None:
+        for backend in filter(None, backends):
+            self.backends[state] = sorted({*self.backends.get(state, ()), backend})
+
     def add_node_away(self, node: int, size: int) -> None:
         self.nodes_away[size] = sorted({*self.nodes_away.get(size, ()), node})
 
     def merge(self, other: ClaimEvidence) -> None:
         self.held += other.held
         self.caveat = self.caveat or other.caveat
+        for state, backends in other.backends.items():
+            self.add_backends(state, *backends)
+        self.beyond_backend = other.beyond_backend | self.beyond_backend
+        self.factor = max(self.factor, other.factor)
         self.attacks = sorted({*self.attacks, *other.attacks})
         self.held_in_part += other.held_in_part
         for size, nodes in other.nodes_away.items():
@@ -257,14 +278,14 @@ class Ledger(msgspec.Struct, kw_only=True):
 
     campaigns: dict[str, CampaignTally] = {}
     claims: dict[str, ExpectedClaim] = {}
-    """The claims that the summary lists.  It has none if the user has named the campaigns."""
+    """The subject's claims.  If the user has named the campaigns, the summary lists only those with evidence."""
     evidence: dict[str, ClaimEvidence] = {}
     under_resets: dict[str, int] = {}
     """For each claim that a retry could break: the number of runs in which it held under a reset or a lost reply."""
     actions: ActionCounts = {}
     """The counts of the clients' requests in all valid runs."""
     must_test_claims: bool = False
-    """Whether an untested claim makes the result unknown, as in a nightly run or a timed sweep of all campaigns."""
+    """Whether an untested claim makes the result unknown, as in a nightly run or a sweep of all campaigns."""
     more_time: str = ""
     """The option that would give all claims time for their short runs, such as "--for 2m"."""
     checks: list[Check] = []
@@ -307,8 +328,10 @@ class Ledger(msgspec.Struct, kw_only=True):
                 self._add_evidence(run)
                 for name, reason in run.claims_impossible.items():
                     self.evidence_for(name).impossible = reason
+                for name, reason in run.claims_beyond_backend.items():
+                    self.evidence_for(name).beyond_backend.setdefault(run.backend, reason)
                 if run.accepted:
-                    self.add_accepted(run.accepted, run.claims_broken)
+                    self.add_accepted(run.accepted, run)
                 else:
                     self.break_claims(run.claims_broken, campaign, run)
             case LeftOut(_, _, rule, detail):
@@ -326,23 +349,33 @@ class Ledger(msgspec.Struct, kw_only=True):
         for name in run.claims_tested:
             evidence = self.evidence_for(name)
             evidence.held += 1
+            evidence.add_backends("held", run.backend)
             evidence.caveat = run.claim_caveats.get(name, evidence.caveat)
             if name == BYZANTINE:
                 evidence.attacks = sorted({*evidence.attacks, *run.attacks})
             if name == FAILOVER and run.node_away is not None:
                 evidence.held_in_part += 1
                 evidence.add_node_away(*run.node_away)
+        if factor := run.figures.get("specification_exceeded_by"):
+            evidence = self.evidence_for(SPECIFIED_TICKS)
+            evidence.factor = max(evidence.factor, factor)
+            if factor > 1:
+                evidence.broken += 1
+            else:
+                evidence.held += 1
+            evidence.add_backends("broken" if factor > 1 else "held", run.backend)
 
     def expect_accepted(self, file: str, *, bug: str, reason: str, covers: str = "") -> None:
         """Declare the accepted bug that is stored in `file`."""
         self.accepted.setdefault(file, AcceptedBug(bug=bug, reason=reason, covers=covers))
 
-    def add_accepted(self, file: str, broken_claims: Iterable[str]) -> None:
+    def add_accepted(self, file: str, run: SeedResult) -> None:
         """Count a run that hit the accepted bug in `file`."""
         self.accepted[file].runs += 1
-        for name in broken_claims:
-            runs = self.evidence_for(name).accepted
-            runs[file] = runs.get(file, 0) + 1
+        for name in run.claims_broken:
+            evidence = self.evidence_for(name)
+            evidence.accepted[file] = evidence.accepted.get(file, 0) + 1
+            evidence.add_backends("broken", run.backend)
 
     def evidence_for(self, claim: str) -> ClaimEvidence:
         """Return the evidence for a claim, and create it if there is none yet."""
@@ -357,6 +390,7 @@ class Ledger(msgspec.Struct, kw_only=True):
         for name in names:
             evidence = self.evidence_for(name)
             evidence.broken += 1
+            evidence.add_backends("broken", run.backend)
             evidence.broken_in = evidence.broken_in or campaign
             run_name = f"{campaign} seed {run.seed}"
             claim_anomalies = run.claim_anomalies.get(name) or [run.main_anomaly]

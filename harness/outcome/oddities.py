@@ -56,7 +56,9 @@ class Oddities(msgspec.Struct, kw_only=True):
 
 def oddities_of(evidence: Evidence, verdict: Verdict) -> Oddities:
     calm = calm_requests(evidence)
-    went_back = next(filter(None, (check.figures.get(fresh_reads.WENT_BACK) for check in verdict.results)), "")
+    went_back = ""
+    if verdict.validity != "invalid":  # the summary says that it fails nothing, but a lost write also goes back
+        went_back = next(filter(None, (check.figures.get(fresh_reads.WENT_BACK) for check in verdict.results)), "")
     return Oddities(
         calm_requests=len(calm),
         errors=errors_by_kind([op for op in calm if is_error(op)]),

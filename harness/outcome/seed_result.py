@@ -115,7 +115,7 @@ class SeedResult(msgspec.Struct, frozen=True):
     claim_anomalies: dict[str, list[str]] = {}
     """For each broken claim, those of `anomalies` that break it.  A claim about faults may have none."""
     claims_impossible: dict[str, str] = {}
-    """The claims that this run has shown to be untestable on the backend, each with the reason."""
+    """The claims whose fault had nothing to hit in the subject, as this run has shown, each with the reason."""
     claim_caveats: dict[str, str] = {}
     """The claims that held only in a weaker form, each with the caveat."""
     actions: ActionCounts = {}
@@ -147,6 +147,11 @@ class SeedResult(msgspec.Struct, frozen=True):
     """The cases from the list of partial faults that the run covered."""
     talking_roles: list[RolePair] | None = None
     """The pairs of roles that exchanged traffic, if that is known."""
+    backend: str = ""
+    claims_beyond_backend: dict[str, str] = {}
+    """The claims that this run has shown to need another backend, each with the reason."""
+    only_called: dict[str, str] = {}
+    """By kind of fault, the method that such a fault has called, if nothing has shown an effect of it."""
 
 
 def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:

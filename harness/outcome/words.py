@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from checkers.words import counted
-from harness.outcome.conclusion import ClaimRow, Conclusion
+from harness.outcome.claim_rows import ClaimRow
+from harness.outcome.conclusion import Conclusion
 from harness.outcome.ledger import AcceptedBug, Ledger
 
 REASONS_SHOWN_MAX = 10
@@ -26,7 +27,8 @@ def result_line(ledger: Ledger, conclusion: Conclusion, *, distinct_failures: in
     if "situation" in topics:
         return f"result: failed, because {runs} never reached a situation that a campaign requires"
     if conclusion.result == "failed":
-        failed = [reason.name for reason in conclusion.reasons if reason.result == "failed"]
+        failures = [reason for reason in conclusion.reasons if reason.result == "failed"]
+        failed = [reason.name for reason in failures if reason.topic != "claim"] or [failures[0].name]
         return f"result: failed in {' and '.join(dict.fromkeys(failed))}"
     if ledger.interrupted:
         return f"result: interrupted after {runs}"
@@ -82,15 +84,5 @@ def claim_lines(claims: Sequence[ClaimRow]) -> list[str]:
         return []
     state_width = max(len(row.state) for row in claims)
     name_width = max(len(row.name) for row in claims)
-    rows = [f"  {row.state:{state_width}}  {row.name:{name_width}}  {describe_evidence(row)}" for row in claims]
+    rows = [f"  {row.state:{state_width}}  {row.name:{name_width}}  {row.evidence}" for row in claims]
     return ["claims:", *rows]
-
-
-def describe_evidence(row: ClaimRow) -> str:
-    """Return the last column of a claim's row: the number of its runs, and any detail."""
-    if row.state == "not tested":
-        return row.detail
-    runs = counted(row.runs, "run")
-    if not row.runs:  # the CRDT laws are tested with generated examples, not with runs
-        return row.detail
-    return f"{runs}: {row.detail}" if row.detail else runs

@@ -2,5 +2,6 @@
 
 `stored` reads runs, `overview` compares them, `run_page` and `index_page` show them, and `write` writes all files.
 
-promises.py has the figures for the claims of a nightly run, from what `harness.run.records.figures` has stored.
+The report judges nothing.  `claims` shows the rows of `harness.outcome`, and `measurements` the figures of a nightly
+run, from what `harness.run.records.figures` has stored.
 """

@@ -1,34 +1,49 @@
-"""How the nightly page and the job summary show the row of a claim."""
+"""Shows the rows of `conclude` as a table, on the first page and in the job summary."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from msgspec.structs import replace
+from harness.outcome.claim_rows import ClaimRow
+from harness.report.html import Markup, table, tag
+from harness.report.markdown import literal
 
-from harness.outcome.conclusion import ClaimRow
-from harness.outcome.words import describe_evidence
-from harness.report.promises import TICKS, Promise, Status
-from harness.subjects.claims import NOT_THE_SPECIFICATIONS, TICK_BUDGETS
-
-
-class ShownClaim(NamedTuple):
-    status: Status
-    """It chooses the sign and the colour."""
-    state: str
-    evidence: str
+EVIDENCE_MAX = 1000
+RUNS_OF_A_CLAIM = "A claim that has held counts only the valid runs in which its fault took effect."
 
 
-def shown_claim(row: ClaimRow, promises: Sequence[Promise]) -> ShownClaim:
-    """A row that cannot change the result is neither red nor a warning."""
-    evidence = describe_evidence(row)
-    if row.state in ("not tested", "not claimed"):
-        return ShownClaim("unknown" if row.counts else "not tested", row.state, evidence)
+class _Style(NamedTuple):
+    sign: str
+    color: str
+
+
+def _style(row: ClaimRow) -> _Style:
+    """A row that cannot change the result is not red."""
+    if row.state == "held":
+        return _Style("✓", "valid")
     if row.state == "broken":
-        return ShownClaim("broken" if row.counts else "partly", row.state, evidence)
-    misses_specification = any(promise.name == TICKS and promise.status == "partly" for promise in promises)
-    if row.name == TICK_BUDGETS and misses_specification:
-        with_caveat = replace(row, detail=row.detail or NOT_THE_SPECIFICATIONS)  # a row that 0.6.0 has stored lacks it
-        return ShownClaim("partly", row.state, describe_evidence(with_caveat))
-    return ShownClaim("kept", row.state, evidence)
+        return _Style("✗", "invalid") if row.counts else _Style("◐", "unknown")
+    return _Style("?", "unknown") if row.counts else _Style("–", "soft")
+
+
+def claims_section(claims: Sequence[ClaimRow], title: str) -> Iterator[Markup]:
+    if claims:
+        yield tag("h2", title)
+        yield tag("p", RUNS_OF_A_CLAIM, class_="soft")
+        yield table(["claim", "result", "evidence", "meaning"], map(_cells, claims))
+
+
+def _cells(row: ClaimRow) -> list[str]:
+    sign, color = _style(row)
+    result = tag("span", f"{sign} {row.state}", class_=f"{color} nowrap")
+    return [row.name, result, row.evidence, tag("span", row.says, class_="soft")]
+
+
+def claims_markdown(claims: Sequence[ClaimRow]) -> Iterator[str]:
+    if not claims:
+        return
+    yield from ("| claim | result | evidence |", "|---|---|---|")
+    for row in claims:
+        yield f"| {literal(row.name)} | {_style(row).sign} {row.state} | {literal(row.evidence, width=EVIDENCE_MAX)} |"
+    yield ""

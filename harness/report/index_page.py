@@ -9,8 +9,10 @@ import msgspec
 from harness.explain.schedule import folded
 from harness.nightly.night_facts import full_machine
 from harness.nightly.record import Part, ReturnedBug
+from harness.report.claims import claims_section
 from harness.report.html import SIGNS, Markup, asset, command, data, joined, lines, page, table, tag, validity
 from harness.report.latency import campaigns_section
+from harness.report.measurements_section import measurements_section
 from harness.report.nights import LEGEND, TRENDS_SHOWN, Compared, Trend, by_urgency, part_line, sign
 from harness.report.overview import (
     Failure,
@@ -28,12 +30,11 @@ from harness.report.overview import (
     tonight,
     untested_rows,
 )
-from harness.report.promises_section import promises_section
 from harness.report.stored import STOPPED_EARLY
 
 
 def index_page(overview: Overview) -> str:
-    night, joined = overview.night, overview.joined
+    night, sweep = overview.night, overview.sweep
     charts = night is not None and len(night.times) > 1
     subjects = overview.subjects
     warning = full_machine(night.load) if night is not None else ""
@@ -44,16 +45,12 @@ def index_page(overview: Overview) -> str:
         tag("p", warning, class_="caution") if warning else None,
         *(_returned(bug, overview) for bug in (night.returned if night is not None else ())),
         *(tag("p", reason, class_="finding") for reason in (night.reasons if night is not None else ())),
-        *(tag("p", reason, class_="finding") for reason in (joined.reasons if joined is not None else ())),
+        *(tag("p", reason, class_="finding") for reason in (sweep.reasons if sweep is not None else ())),
         *(_failure(one, subjects[one.subject.identity], night) for one in overview.failures),
         *(tag("p", line, class_="caution") for line in overview.accepted),
         *(tag("p", validity("unknown"), f": {one}", class_="finding") for one in overview.unreadable),
-        *(
-            promises_section(overview.promises, overview.ticks, night.commit_cost, night.claims)
-            if night is not None
-            else ()
-        ),
-        *(promises_section([], {}, claims=joined.claims) if joined is not None and joined.claims else ()),
+        *claims_section(overview.claims, "Claims" if sweep is None or sweep.is_joined else "Claims in the last sweep"),
+        *measurements_section(overview.measurements, overview.ticks, night.commit_cost if night is not None else None),
         *(_parts(night) if night is not None else ()),
         *_untested(overview),
         *_repeated_tries(overview),

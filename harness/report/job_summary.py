@@ -10,20 +10,17 @@ from collections.abc import Iterator, Sequence
 from checkers.words import clip
 from harness.explain.schedule import folded
 from harness.nightly.night_facts import full_machine
-from harness.outcome.conclusion import ClaimRow
-from harness.report.claims import shown_claim
+from harness.report.claims import claims_markdown
 from harness.report.markdown import LINE_MAX, fenced, literal
 from harness.report.nights import Compared, by_urgency, part_line, sign
 from harness.report.overview import Failure, Overview, count, headline, seen, subjects_line
-from harness.report.promises import STATUS_SIGNS
 from harness.report.stored import STOPPED_EARLY
 
 SUMMARY_BYTES_MAX = 1_000_000
 """GitHub takes a job summary of at most 1 MiB."""
 LISTED_MAX = 3
 SCHEDULE_LINES_MAX = 12
-ANSWER_MAX = 600
-"""The answer about ticks, in the night of an earlier version, has several sentences with figures."""
+ACCEPTED_MAX = 600
 MORE = "index.html in the report has all runs, campaigns and trends, and what was not tested."
 
 
@@ -32,17 +29,13 @@ def markdown(overview: Overview) -> str:
     night = overview.night
     if night is not None:
         lines += [*_returned_bugs(night), *_warnings(night)]
-    if overview.joined is not None and overview.joined.reasons:
-        lines += [*_some(overview.joined.reasons), ""]
+    if overview.sweep is not None and overview.sweep.reasons:
+        lines += [*_some(overview.sweep.reasons), ""]
     lines += _failures(overview)
     if overview.accepted:
-        lines += [*(f"- {literal(line, width=ANSWER_MAX)}" for line in overview.accepted), ""]
-    if night is not None:
-        lines += [*_claims(overview, night), "", *_what_ran(night)]
-    else:
-        if overview.joined is not None and overview.joined.claims:
-            lines += [*_claims_table(overview.joined.claims, overview), ""]
-        lines += _campaigns(overview)
+        lines += [*(f"- {literal(line, width=ACCEPTED_MAX)}" for line in overview.accepted), ""]
+    lines += claims_markdown(overview.claims)
+    lines += _campaigns(overview) if night is None else _what_ran(night)
     lines += _some([f"unreadable: {line}" for line in overview.unreadable])
     ending = f"\n\n{MORE}\n"
     body = "\n".join(lines).encode()[: SUMMARY_BYTES_MAX - len(ending)]
@@ -86,22 +79,6 @@ def _failures(overview: Overview) -> Iterator[str]:
 def _title(failure: Failure, overview: Overview) -> str:
     of_subject = f" of {overview.subjects[failure.subject.identity]}" if len(overview.subjects) > 1 else ""
     return f"{failure.name} in {failure.runs[-1].campaign}{of_subject}{seen(failure, overview.night)}"
-
-
-def _claims(overview: Overview, night: Compared) -> Iterator[str]:
-    if not night.claims:  # the night of an earlier version
-        for promise in overview.promises:
-            answer = literal(promise.answer, width=ANSWER_MAX)
-            yield f"- {STATUS_SIGNS[promise.status]} {promise.name}: {answer}"
-        return
-    yield from _claims_table(night.claims, overview)
-
-
-def _claims_table(claims: Sequence[ClaimRow], overview: Overview) -> Iterator[str]:
-    yield from ("| claim | result | evidence |", "|---|---|---|")
-    for row in claims:
-        shown = shown_claim(row, overview.promises)
-        yield f"| {literal(row.name)} | {STATUS_SIGNS[shown.status]} {shown.state} | {literal(shown.evidence)} |"
 
 
 def _what_ran(night: Compared) -> Iterator[str]:

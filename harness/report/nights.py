@@ -15,7 +15,7 @@ from harness.dev.bench.ticks import CommitCost
 from harness.nightly.commit import Commit
 from harness.nightly.record import NAME, MachineLoad, Night, Part, ReturnedBug
 from harness.nightly.stored_nights import read_nights
-from harness.outcome.conclusion import ClaimRow
+from harness.outcome.claim_rows import ClaimRow
 from harness.outcome.ledger import Result
 from harness.report.stored import NOT_RECORDED
 from harness.run.target import NOT_FIXED

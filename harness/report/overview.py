@@ -13,17 +13,18 @@ from checkers.history import SubjectEntry
 from checkers.service.assertions import add_sometimes, never_satisfied, sometimes_of
 from harness.explain.untested import untested
 from harness.nightly.record import ReturnedBug
-from harness.outcome.conclusion import ClaimRow, conclude
+from harness.outcome.claim_rows import ClaimRow
+from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Result
 from harness.outcome.words import reason_lines
 from harness.plan.reading import read_lines
-from harness.report.crdt_promise import crdt_promise
 from harness.report.failures import Failure as Failure
 from harness.report.failures import Failures
 from harness.report.failures import RunEntry as RunEntry
 from harness.report.latency import CampaignLatency, MergedLatencies
+from harness.report.law_examples import law_examples
+from harness.report.measurements import Measurement, Sample, counted_sample, measurements, stored_sample
 from harness.report.nights import Compared, Trend, compare_last, nights_until
-from harness.report.promises import Promise, Sample, counted_sample, promises, stored_sample
 from harness.report.stored import NOT_RECORDED, StoredRun
 from harness.report.ticks import Ticks, ticks_of
 from harness.run.records.latencies import encoded_latencies
@@ -65,29 +66,29 @@ class Tally(msgspec.Struct, kw_only=True):
         return self.runs - self.retried
 
 
-class Joined(msgspec.Struct):
-    """The conclusion of the sweeps that `join` has put into one store.  The runs do not show a missing shard."""
+class Sweep(msgspec.Struct):
+    """The conclusion of the last sweep into a store, or of the sweeps that `join` has put there."""
 
     result: Result
     runs: int
     reasons: list[str]
     claims: list[ClaimRow]
+    is_joined: bool
 
 
-def _joined_in(store: Path) -> Joined | None:
+def _sweep_in(store: Path) -> Sweep | None:
+    """Return None if the store has several shards, because only `join` can conclude for them."""
+    records = []
     for file in record_files(store):
         with suppress(BadInput):  # `join` names a damaged record, and the runs are of use without it
-            record = read_record(file)
-            if not record.is_joined:
-                continue
-            conclusion = conclude(record.ledger)
-            of_checks = [
-                reason.words for reason in conclusion.reasons if reason.topic in ("check", "interrupt", "store")
-            ]
-            return Joined(
-                conclusion.result, record.ledger.runs, [*reason_lines(conclusion), *of_checks], conclusion.claims
-            )
-    return None
+            records.append(read_record(file))
+    if len(records) != 1 or not (records[0].has_ended or records[0].is_joined):
+        return None
+    ledger = records[0].ledger
+    conclusion = conclude(ledger)
+    of_checks = [reason.words for reason in conclusion.reasons if reason.topic in ("check", "interrupt", "store")]
+    reasons = [*reason_lines(conclusion), *of_checks]
+    return Sweep(conclusion.result, ledger.runs, reasons, conclusion.claims, records[0].is_joined)
 
 
 class Overview(msgspec.Struct):
@@ -103,14 +104,19 @@ class Overview(msgspec.Struct):
     night: Compared | None = None
     left_out: dict[str, list[str]] = {}
     """By subject, the faults and campaigns that its last search did not test, with the reasons."""
-    promises: list[Promise] = []
+    measurements: list[Measurement] = []
     """Only the store of a nightly run has these, and `ticks`."""
     ticks: dict[str, Ticks] = {}
     """The first stored run with ticks, of each campaign on each backend and over each transport."""
     latencies: list[CampaignLatency] = []
     accepted: list[str] = []
     """A line for each accepted bug that a run has shown.  A nightly run has one for each accepted bug."""
-    joined: Joined | None = None
+    sweep: Sweep | None = msgspec.field(default=None, name="joined")
+
+    @property
+    def claims(self) -> list[ClaimRow]:
+        concluded = self.night or self.sweep
+        return concluded.claims if concluded is not None else []
 
     @property
     def subjects(self) -> dict[tuple[str, str], str]:
@@ -136,7 +142,7 @@ class Collector:
         self._latencies = MergedLatencies()
         self._nights = nights_until(store)
         self._night = compare_last(self._nights)
-        self._joined = _joined_in(store) if self._night is None else None
+        self._sweep = _sweep_in(store) if self._night is None else None
         self._counted = read_lines(store / COUNTED, Counted)
         self._left_out = {record.subject: record.lines for record in read_lines(store / LEFT_OUT, LeftOut)}
         for run in self._counted:
@@ -168,7 +174,7 @@ class Collector:
         if run.retried is None and run.evidence is not None:
             self._latencies.add(run.subject, entry.campaign, entry.backend, encoded_latencies(run.evidence))
         if self._night is not None and run.retried is None:
-            self._take_for_promises(run, page)
+            self._take_measurements(run, page)
         if run.retried is not None or entry.accepted or (run.as_expected and entry.validity != "unknown"):
             return
         self._failures.take(run, entry)
@@ -177,7 +183,7 @@ class Collector:
         """Such a run is the headline, and is not shown again as a failure."""
         return self._night is not None and any(bug.run == entry.folder for bug in self._night.returned)
 
-    def _take_for_promises(self, run: StoredRun, page: str) -> None:
+    def _take_measurements(self, run: StoredRun, page: str) -> None:
         sample = stored_sample(run, page)
         self._samples.append(sample)
         setting = str(sample.setting)
@@ -192,7 +198,7 @@ class Collector:
         counted = [(self._subject_of(run), run) for run in self._counted]
         failures = self._failures.by_urgency(counted)
         runs = sorted(self._runs, key=lambda one: one.when, reverse=True)
-        answers = self._promises() if self._nights else []
+        measured = self._measurements() if self._nights else []
         tallies = _tallies((run for run in runs if not run.skipped and not self._is_returned_bug(run)), counted)
         return Overview(
             failures,
@@ -201,11 +207,11 @@ class Collector:
             self._unreadable,
             self._night,
             self._left_out,
-            answers,
+            measured,
             self._ticks,
             self._latencies.rows(),
             self._night.accepted if self._night is not None else self._accepted_lines(),
-            self._joined,
+            self._sweep,
         )
 
     def _accepted_lines(self) -> list[str]:
@@ -213,9 +219,9 @@ class Collector:
         runs_of = Counter(run.accepted for run in every if run.accepted)
         return [f"accepted: {file} showed in {count(runs, 'run')}" for file, runs in runs_of.items()]
 
-    def _promises(self) -> list[Promise]:
+    def _measurements(self) -> list[Measurement]:
         samples = [*self._samples, *map(counted_sample, self._counted)]
-        return [*promises(samples, self._nights[-1].commit_cost), crdt_promise(self._nights)]
+        return [*measurements(samples, self._nights[-1].commit_cost), law_examples(self._nights)]
 
     def _subject_of(self, run: Counted) -> SubjectEntry:
         """Return the subject of a counted run.
@@ -298,8 +304,8 @@ def headline(overview: Overview) -> str:
         unjudged.append(count(len(overview.unreadable), "unreadable run"))
     if unjudged:
         said += f", {'and' if failures else 'but'} {' and '.join(unjudged)}"
-    if overview.joined is not None and overview.joined.result != "passed" and not overview.failures:
-        return f"{said}, but the result is {overview.joined.result}"
+    if overview.sweep is not None and overview.sweep.result != "passed" and not overview.failures:
+        return f"{said}, but the result is {overview.sweep.result}"
     if overview.night is None:
         return said
     night = overview.night
@@ -324,8 +330,8 @@ def _all_runs(overview: Overview) -> int:
     """A nightly run has counted its runs for the terminal, and the report repeats that number."""
     if overview.night is not None and overview.night.runs is not None:
         return overview.night.runs
-    if overview.joined is not None:
-        return overview.joined.runs
+    if overview.sweep is not None and overview.sweep.is_joined:
+        return overview.sweep.runs
     return sum(tally.judged for tally in overview.campaigns)
 
 

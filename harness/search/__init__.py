@@ -6,6 +6,7 @@
     search.py         `search`, the entry point of every search; it chooses a loop
     sweep.py          runs given seeds: `sweep --seeds` and pytest
     timed_sweep.py    runs new seeds until a limit is reached: `sweep --for`, `sweep --runs` and the nightly run
+    other_backends.py tests the claims that a sweep's own backend cannot test
     all_campaigns.py  runs one seed of every campaign: `knhk campaigns`
     recheck.py        checks stored histories again, and runs nothing: `knhk check`
 

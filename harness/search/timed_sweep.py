@@ -4,7 +4,8 @@
 
 1. If the user has named no campaign, it replays the subject's known failures: those of the corpus, and those that
    earlier sweeps have left in the store (`known_bugs/`).
-2. If a claim can only be tested in real time, it runs that claim's campaign once on real nodes.
+2. If its backend cannot test a claim, it runs that claim's campaigns on another one (`other_backends`).  It does so
+   again after the search, whose runs may have shown further such claims.
 3. It searches.  First comes the *opening*, which has a short run for each claim of the subject.  `scheduling/` chooses
    the campaigns, and `loops/` runs them.  Meanwhile, `Triage` shrinks and stores the failures.
 4. If the limit was too low for the opening, it works out a limit to recommend.
@@ -24,19 +25,17 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from math import ceil, inf
 from pathlib import Path
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
-from harness.backends.registry import BACKENDS, has_virtual_time
+from harness.backends.registry import has_virtual_time
 from harness.fit.fit import RunTarget
-from harness.fit.runnable.obstacles import campaign_obstacles, runnable_campaigns
+from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.outcome.ledger import Ledger
-from harness.outcome.testable import claims_to_test
+from harness.outcome.testable import claims_of_named_campaigns, claims_to_test
 from harness.plan.bundled import large
 from harness.plan.campaign import Campaign, read_campaign
 from harness.project import find_project
@@ -47,6 +46,7 @@ from harness.search.failures.triage import Triage, store_and_shrink
 from harness.search.known_bugs.known_failures import KnownFailures, ReproducedFailure
 from harness.search.known_bugs.replay_corpus import replay_corpus
 from harness.search.known_bugs.replay_stored import replay_stored
+from harness.search.other_backends import OtherBackends
 from harness.search.scheduling.feedback import FeedbackScheduler
 from harness.search.scheduling.opening import opening_has_ended, unfinished_opening
 from harness.search.scheduling.partial_fault_seeds import PartialFaultSeeds
@@ -56,7 +56,6 @@ from harness.search.search import search
 from harness.search.seeds.seed import SeedResult
 from harness.search.summary.results import SweepTotals
 from harness.search.work import CampaignProgress, Until, Work
-from harness.subjects.claims import claims_of
 from harness.support.output import say
 from harness.workers.room import processors
 
@@ -89,8 +88,10 @@ class SweepOptions:
     """Whether the user has named the campaigns."""
     already_run: Collection[str] = ()
     """The campaigns to leave out of the opening, because another part of the nightly run has them."""
-    real_time_campaigns: Sequence[tuple[Campaign, RunTarget]] = ()
-    """The campaigns for claims that virtual time cannot test.  Each runs one seed on real nodes before the search."""
+    one_run_first: Sequence[tuple[Campaign, RunTarget]] = ()
+    """Further campaigns on real nodes.  Each runs one seed before the search."""
+    home: RunTarget | None = None
+    """The sweep's own backend, if the claims that it cannot test must get their short runs on other backends."""
     earlier: Sequence[ReproducedFailure] = ()
     """The failures of earlier searches in the store that the caller has already reproduced."""
     runs: int | None = None
@@ -154,12 +155,21 @@ def sweep_for(
         for failure in earlier_failures:
             triage.add_earlier_failure(failure, next(iter(campaigns), None))
 
-        on_real_nodes = [with_new_seeds(campaign, where) for campaign, where in options.real_time_campaigns]
-        if on_real_nodes and options.shard.is_first and not (until_caught and _has_failed(totals)):
-            real_s = _run_one_seed_each(on_real_nodes, triage)
-            search_s = max(search_s - real_s, search_s / 2)
         if until_caught and _has_failed(totals):
             totals.ledger.ended_by_failure = True
+            return totals
+        run = partial(_run_to_their_end, triage=triage, until_caught=until_caught)
+        other_backends = None
+        if options.home is not None and campaigns:
+            other_backends = OtherBackends(options.home, totals.ledger, first_seed, run)
+        if options.shard.is_first:
+            started_at = time.monotonic()
+            for campaign, where in options.one_run_first:
+                run([replace(with_new_seeds(campaign, where), seeds_left=1)])
+            if other_backends is not None:
+                other_backends.test_claims()
+            search_s = max(search_s - (time.monotonic() - started_at), search_s / 2)
+        if totals.ledger.ended_by_failure:
             return totals
 
         totals.spent_before_s = 0.0 if counts_runs else seconds - search_s
@@ -180,6 +190,8 @@ def sweep_for(
         )
         until = Until(search_s, failure_ends="search" if until_caught else "nothing", runs=_run_limit(options))
         list(search(work, until))
+        if other_backends is not None and (options.shard.is_first or _has_met_limit_of_backend(totals.ledger)):
+            other_backends.test_claims()
     except KeyboardInterrupt:
         totals.ledger.interrupted = True
     finally:
@@ -230,6 +242,11 @@ def _run_limit(options: SweepOptions) -> float:
     return options.runs if is_simulated else options.shard.share_of(options.runs)
 
 
+def _has_met_limit_of_backend(ledger: Ledger) -> bool:
+    """Return whether a run has shown that a claim needs another backend.  The first shard may not have had that run."""
+    return any(evidence.needs_other_backend for evidence in ledger.evidence.values())
+
+
 def _has_failed(totals: SweepTotals) -> bool:
     return totals.has_failure or any(check.result == "failed" for check in totals.ledger.checks)
 
@@ -253,34 +270,11 @@ def _replay_known_failures(
     return known.reproduced
 
 
-def _run_one_seed_each(campaigns: Sequence[CampaignProgress], triage: Triage) -> float:
-    """Run one seed of each campaign to its end, however short the sweep is.  Return the seconds taken."""
-    started_at = time.monotonic()
-    triage.shrink_time.ends_at = started_at
-    for progress in campaigns:
-        progress.seeds_left = 1
-        say(f"{progress.name} runs first, on {progress.where.backend}: the simulator measures only waits")
+def _run_to_their_end(campaigns: Sequence[CampaignProgress], *, triage: Triage, until_caught: bool) -> None:
+    """Run the seeds that the campaigns have left, one at a time, however short the sweep is."""
+    triage.shrink_time.ends_at = time.monotonic()
     work = _TimedSweepWork(campaigns, 1, triage.store, triage.totals, keep_all=triage.keep_all, triage=triage)
-    list(search(work, Until()))
-    return time.monotonic() - started_at
-
-
-def real_time_campaigns_of(campaigns: Sequence[tuple[Campaign, RunTarget]]) -> list[tuple[Campaign, RunTarget]]:
-    """Return the simulated campaigns that must also run on local processes, if this machine can run them there.
-
-    Claims about latency and tick budgets need such a run, because computing takes no virtual time.
-    """
-    selected = []
-    for campaign, where in campaigns:
-        is_needed = any(claim.needs.real_time and campaign.name in claim.runs for claim in claims_of(where.subject))
-        if not (is_needed and campaign.is_bundled and has_virtual_time(where.backend)):
-            continue
-        local = replace(where, backend="local")
-        if BACKENDS[local.backend].setup_obstacle(where.subject):
-            continue
-        if not campaign_obstacles(campaign, local, source=campaign.name):
-            selected.append((campaign, local))
-    return selected
+    list(search(work, Until(failure_ends="search" if until_caught else "nothing")))
 
 
 def ledger_before_runs(options: SweepOptions) -> Ledger:
@@ -294,15 +288,14 @@ def ledger_before_runs(options: SweepOptions) -> Ledger:
     for name, obstacle in options.obstacles.items():
         ledger.expect(name, obstacle=obstacle)
     if not options.must_test_claims:
+        if options.named and options.campaigns:
+            ledger.claims = claims_of_named_campaigns(options.campaigns[0][1].subject)
         return ledger
     ledger.must_test_claims = True
     targets = {where.backend: where for _, where in options.campaigns}
     for backend, target in targets.items():
         runnable = {campaign.name: campaign for campaign, where in options.campaigns if where.backend == backend}
         ledger.expect_claims(claims_to_test(target, runnable, options.obstacles))
-    for campaign, where in options.real_time_campaigns:
-        claims = claims_to_test(where, {campaign.name: campaign}, options.obstacles)
-        ledger.expect_claims({name: claim for name, claim in claims.items() if campaign.name in claim.runs})
     return ledger
 
 
@@ -311,7 +304,7 @@ def _mark_opening(campaigns: Sequence[CampaignProgress], ledger: Ledger, options
     testing_claims = {name for claim in ledger.claims.values() for name in claim.runs}.difference(options.already_run)
     for progress in campaigns:
         campaign = progress.campaign
-        if campaign.is_bundled and ledger.claims:
+        if campaign.is_bundled and ledger.must_test_claims:
             progress.in_opening = campaign.name in testing_claims
         else:
             progress.in_opening = campaign.fit.opening
@@ -373,6 +366,7 @@ class _TimedSweepWork(Work):
     """Connects the search loop to the scheduler, which chooses campaigns, and to `triage`, which handles each run."""
 
     triage: Triage
+    announces_failures: bool = True
     is_open_ended = True
 
     def __post_init__(self) -> None:

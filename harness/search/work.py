@@ -226,6 +226,8 @@ class Work:
     """The failures that wait to be shrunk.  They go before new seeds, so that failures do not pile up."""
     project: Project | None = None
     """The project whose corpus has the accepted bugs.  The default is that of the current directory."""
+    announces_failures: bool = False
+    """Whether the first run with each anomaly is printed as soon as it has ended."""
     shard: Shard = UNSHARDED
     first_seed: int = 0
     """The seed at which each campaign begins.  Only `sweep --runs` reads this and `shard`, for its `RunList`."""

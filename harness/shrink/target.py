@@ -1,7 +1,8 @@
 """The failure that a smaller plan must still show.
 
 A run shows it if the same checker finds an anomaly of the same name.  A crash must also have the same cause, and a
-missed budget must be the same budget, with the same most frequent error.
+missed budget must be the same budget, with the same most frequent error.  A number that was too high
+must not become too low.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from msgspec.structs import replace
 from checkers.compose import traits_of
 from checkers.service import recovery
 from checkers.traits import Traits
-from checkers.verdict import Anomaly, Verdict
+from checkers.verdict import DIRECTION, Anomaly, Verdict
 from faults.kinds.leave import Leave
 from faults.planned import At
 from harness.explain.leaders import without_questions
@@ -42,16 +43,19 @@ class Target(NamedTuple):
 
     name: str
     cause: Cause | None = None
+    direction: str = ""
 
     @classmethod
     def of(cls, name: str, verdict: Verdict) -> Target:
         """Return the anomaly `name`, with the cause that it has in `verdict`."""
         if not traits_for(name, verdict).has_causes:
-            return cls(name)
+            return cls(name, direction=next(iter(directions(verdict, name)), ""))
         return cls(name, _cause(verdict, name))
 
     def is_shown(self, verdict: Verdict) -> bool:
         if self.name not in failing_anomalies(verdict):
+            return False
+        if self.direction and self.direction not in directions(verdict, self.name):
             return False
         return self.cause is None or self.cause == _cause(verdict, self.name)
 
@@ -122,6 +126,11 @@ def leading_anomaly(verdict: Verdict, name: str) -> Anomaly | None:
     """Return the anomaly of this name that a small plan shows best."""
     named = anomalies_named(verdict, name)
     return min(named, key=lambda anomaly: anomaly.data.get("budget") in SHARES_OF_THE_LOAD, default=None)
+
+
+def directions(verdict: Verdict, name: str) -> list[str]:
+    """Return "too high" or "too low" for each anomaly of this name that has a direction."""
+    return [str(found.data[DIRECTION]) for found in anomalies_named(verdict, name) if DIRECTION in found.data]
 
 
 def _cause(verdict: Verdict, name: str) -> Cause | None:

@@ -105,18 +105,24 @@ GUARANTEE = Claim(
     ("opening-race", "opening-latency", "opening-partition"),
 )
 """Each checker that no other claim names judges this one."""
-CAS = Claim("cas", "a register has compare-and-set", ())
-"""It is a part of the register's guarantee, and has a row only if the file gives it up."""
+SIGNATURES = "signatures"
+PARTS = (
+    Claim("cas", "a register has compare-and-set", ()),
+    Claim("power-loss", "no acknowledged write is lost in a power loss", ()),
+    Claim(SIGNATURES, "nodes verify signatures", (), Needs(campaigns=("opening-wrong-key", "opening-signer"))),
+)
+"""These are parts of other claims, and have a row only if the file gives them up."""
 START_RUN = "opening-start"
 RESETS_RUN = "opening-resets"
 RESETS = (RESET.shown, LOST_REPLY.shown)
 """The faults after which a caller cannot know whether its request was carried out, although nothing has stopped."""
 COMMON_RUNS = (*GUARANTEE.runs, "opening-power-loss", "opening-single-node", "opening-leader")
 FAILOVER = "failover"
+DURABILITY = "durability"
 RECOVERY = "recovery"
 TICK_BUDGETS = "tick budgets"
-NOT_THE_SPECIFICATIONS = "the campaigns' budgets held, but not the specification's"
-ONLY_THE_FILES = "the budgets in the subject file held, but not the specification's"
+SPECIFIED_TICKS = "specification's tick budgets"
+"""The row beside TICK_BUDGETS.  Those budgets decide the result, and these are only measured."""
 MEMORY = "memory"
 QUORUM_SAFETY = "quorum safety"
 BYZANTINE = "byzantine"
@@ -204,12 +210,23 @@ TABLE = (
     ),
     Row(
         "its data is `durable`",
-        lambda subject: subject.claims_durability,
+        lambda subject: subject.claims_durability and "power-loss" not in subject.unclaimed,
         Claim(
-            "durability",
+            DURABILITY,
             "no acknowledged write is lost, not even in a power loss",
             ("opening-power-loss", "opening-single-node"),
             Needs(faults=_shown(POWER_LOSS, TORN_WRITE)),
+            checkers=("durability",),
+        ),
+    ),
+    Row(
+        "the same, with `power-loss` in `unclaimed`",
+        lambda subject: subject.claims_durability and "power-loss" in subject.unclaimed,
+        Claim(
+            "durability under kills",
+            "no acknowledged write is lost when a process is killed",
+            ("opening-power-loss", "opening-single-node"),
+            Needs(faults=_shown(KILL)),
             checkers=("durability",),
         ),
     ),
@@ -270,7 +287,7 @@ TABLE = (
         ),
     ),
     Row(
-        "`majority = true`; see [Failover](#failover)",
+        "`majority = true`",
         _fails_over,
         Claim(
             FAILOVER,
@@ -528,7 +545,7 @@ def claims_of(subject: Subject) -> tuple[Claim, ...]:
 
 def given_up_claims(subject: Subject) -> list[Claim]:
     """Return the claims that the file names in `unclaimed`."""
-    by_name = {claim.name: claim for claim in (CAS, *(row.claim for row in TABLE))}
+    by_name = {claim.name: claim for claim in (*PARTS, *(row.claim for row in TABLE))}
     return [by_name[name] for name in dict.fromkeys(subject.unclaimed)]
 
 
@@ -536,8 +553,26 @@ def how_to_give_up(claim: Claim, subject: Subject) -> str:
     """Return the advice for a failure that needs this claim.  Return "" if the key `unclaimed` cannot take it."""
     if subject.file is None or claim.name not in get_args(Unclaimed) or why_claimed(subject, claim.name):
         return ""
-    words = ", ".join(f'"{name}"' for name in (*subject.unclaimed, claim.name))
+    return how_to_unclaim(claim.name, subject)
+
+
+def how_to_unclaim(word: str, subject: Subject) -> str:
+    """Return the advice to add a word to `unclaimed`, or "" for the reference mesh, which has no file."""
+    if subject.file is None:
+        return ""
+    words = ", ".join(f'"{name}"' for name in (*subject.unclaimed, word))
     return f"if {subject.name} does not promise that, write unclaimed = [{words}] in {subject.file.name}"
+
+
+def how_to_withdraw(claim: Claim, subject: Subject) -> str:
+    """Return the advice for a claim that this machine cannot test.  It names the key that makes the claim."""
+    if claim.name == DURABILITY:
+        return how_to_unclaim("power-loss", subject)
+    keys = [row.when for row in TABLE if row.claim.name == claim.name and row.applies(subject)]
+    if subject.file is None or not keys:
+        return ""
+    by_key = f"if {subject.name} does not promise that, remove this from {subject.file.name}: {keys[0]}"
+    return how_to_give_up(claim, subject) or by_key
 
 
 def _guarantees(subject: Subject) -> Iterator[Claim]:

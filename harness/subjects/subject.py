@@ -77,7 +77,9 @@ else:
     Tolerated = Literal[
         *TOLERANCES, "lost-disks", "leaves", "byzantine", "rejoins", "duplicates", "skew", "kills", "resends"
     ]
-Unclaimed = Literal["skew", "disk-errors", "single-node", "memory", "leaves", "lost-disks", "cas"]
+Unclaimed = Literal[
+    "skew", "disk-errors", "single-node", "memory", "leaves", "lost-disks", "cas", "power-loss", "signatures"
+]
 """The claims that a file can make without a word, and that no other key gives up."""
 ONLY_REAL = ("events", "visibility", "stable", "byzantine", "telemetry", "work", "failpoints")
 """The offers of a command that the simulator does not use, because it fetches no reports of a node."""

@@ -70,7 +70,7 @@ def test_a_bug_is_found_at_night_kept_and_fixed(mesh, knhk, monkeypatch):
     mesh(HASTY)
     code, printed = knhk(*nightly)
     assert code == 1 and "failure in small on sim: durability/lost-write: add, power loss" in printed
-    assert printed.splitlines()[-4].startswith("repeat it: knhk replay store/nights/")
+    assert "\nrepeat it: knhk replay store/nights/" in printed
     assert knhk("keep") == (0, "kept: corpus/small-lost-write.json\n")
     code, printed = knhk("pytest", "corpus")
     assert code == 1 and "a known bug shows" in printed
@@ -99,7 +99,8 @@ def test_a_known_bug_does_not_pass_for_a_mesh_that_does_nothing(mesh, knhk):
 def test_commands_use_the_settings_from_a_subdirectory(mesh, knhk, monkeypatch):
     monkeypatch.chdir("campaigns")
     code, printed = knhk("sweep", "small", "forgers", "--seeds", "0-1")
-    result, tested, faults, *others = printed.splitlines()
+    result, *lines = printed.splitlines()
+    tested, faults, *others = (line for line in lines if not line.startswith(("claims:", "  held")))
     assert (code, tested) == (0, "tested: my-mesh, 1 campaign in 2 runs on sim")
     assert faults == "faults that took effect: power loss"
     assert result == "result: no failure in 2 runs"

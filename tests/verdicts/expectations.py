@@ -41,6 +41,12 @@ def expectation_of(cell: Cell) -> Expectation:
             return no_cell("a single node calls nobody")
         if VARIATIONS[cell.variation].with_large and SYSTEMS[cell.system].has_peers:
             return no_cell("large campaigns take minutes, and were written for several nodes")
+        if VARIATIONS[cell.variation].only not in (None, (cell.system, cell.type)):
+            return no_cell("the variation is written for another system or type")
+        if VARIATIONS[cell.variation].only and cell.is_fresh:
+            return no_cell("one cell of such a variation is enough")
+        if promise := VARIATIONS[cell.variation].breaks:
+            return broken(promise)
         return correct("a variation keeps each promise")
     if reason := _why_it_cannot_strike(cell, cell.defect):
         return no_cell(reason)

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from verdicts.cell import SYSTEMS, Cell
 from verdicts.expectations import expectation_of
 from verdicts.project import write_project
-from verdicts.sweep import Sweep, sweep
+from verdicts.sweep import Sweep, accept_first_failure, sweep
 from verdicts.variations import VARIATIONS
 
 KNOWN = Path(__file__).with_name("known.toml")
@@ -77,6 +77,9 @@ def runs_for(cell: Cell, subject: str) -> int:
 def _sweep_cell(cell: Cell, advised: dict[str, str], runs: int) -> Sweep:
     """A sweep that only asks for more runs gets them once."""
     with tempfile.TemporaryDirectory(prefix="verdicts-") as folder:
+        if (earlier_options := VARIATIONS[cell.variation].accepted) is not None:
+            write_project(cell, Path(folder), advised, earlier_options)
+            accept_first_failure(Path(folder), runs)
         write_project(cell, Path(folder), advised)
         result = sweep(Path(folder), runs)
         return sweep(Path(folder), 3 * runs) if result.only_lacks_runs else result

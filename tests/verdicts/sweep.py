@@ -9,8 +9,11 @@ from __future__ import annotations
 import io
 import json
 import shutil
+import subprocess
+import sys
 from contextlib import chdir, redirect_stderr, redirect_stdout
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 from harness.cli.parser import main
@@ -42,6 +45,13 @@ class Sweep:
     @property
     def only_lacks_runs(self) -> bool:
         return self.colour == "unknown" and bool(self.reasons) and all(MORE_RUNS in words for words in self.reasons)
+
+
+def accept_first_failure(project: Path, runs: int) -> None:
+    """Run in new processes, because an acceptance needs a smallest schedule, also with --no-shrinking."""
+    knhk = partial(subprocess.run, cwd=project, capture_output=True)
+    knhk([sys.executable, "-m", "harness", "sweep", "--runs", str(runs), "--until-caught", "--jobs", "1"], check=False)
+    knhk([sys.executable, "-m", "harness", "keep", "--accept", "Later."], check=True)
 
 
 def sweep(project: Path, runs: int) -> Sweep:

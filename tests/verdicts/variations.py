@@ -1,10 +1,12 @@
-"""Changes of a correct subject that leave it correct.  To add one, add a row to VARIATIONS."""
+"""Changes of a correct subject.  Most leave it correct.  To add one, add a row to VARIATIONS."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from string import Template
 from typing import NamedTuple
+
+from verdicts.whole_programs import COUNTER, MEMBER_HOOKS, PRIMARY, SQLITE, UNSIGNED
 
 
 class Style(NamedTuple):
@@ -112,6 +114,31 @@ class Variation(NamedTuple):
     """Whether one campaign outside the opening may be the only one to show a wrong result.  Such a cell is slow."""
     with_large: bool = False
     """Whether the sweep has the time for the large campaigns."""
+    only: tuple[str, str] | None = None
+    """The one system and type that it is for."""
+    settings: str = ""
+    """Lines of the subject's file, in place of those of the system."""
+    further_type: str = ""
+    breaks: str = ""
+    """The promise that it breaks, if any."""
+    accepted: Mapping[str, float] | None = None
+    """The `options` of an earlier version, whose failure is accepted before the sweep."""
+
+
+def whole_program(text: str, hooks: str = "") -> Style:
+    return Style(module=text.replace("$hooks", hooks), method="")
+
+
+ONE_SET, ONE_COUNTER, THREE_SETS = ("single", "gset"), ("single", "gcounter"), ("gossip", "gset")
+WITH_PRIMARY = """\
+nodes = 3
+majority = false
+networked = false
+route = "leader"
+unclaimed = ["leaves"]
+"""
+OFFERS_LEADER = WITH_PRIMARY + 'offers = ["leader"]\n'
+BYZANTINE = 'nodes = 4\ntolerates = ["byzantine"]'
 
 
 VARIATIONS = {
@@ -130,4 +157,35 @@ VARIATIONS = {
     "comments": Variation(style=PLAIN._replace(module=COMMENTS + PLAIN.module)),
     "inheritance": Variation(style=PLAIN._replace(adapter=INHERITING)),
     "blocking": Variation(style=BLOCKING),
+    "sqlite": Variation({"syncs": True}, whole_program(SQLITE), only=ONE_SET),
+    "sqlite-no-sync": Variation(
+        {"syncs": False}, whole_program(SQLITE), only=ONE_SET, breaks="an acknowledged write survives a power loss"
+    ),
+    "accepted-loss": Variation({"doubles": False}, whole_program(COUNTER), only=ONE_COUNTER, accepted={}),
+    "accepted-loss-and-doubling": Variation(
+        {"doubles": True},
+        whole_program(COUNTER),
+        only=ONE_COUNTER,
+        accepted={"doubles": False},
+        breaks="an acceptance covers only the anomalies of its run",
+    ),
+    "unsigned": Variation(
+        style=whole_program(UNSIGNED),
+        only=THREE_SETS,
+        settings=BYZANTINE,
+        breaks="a Byzantine node cannot forge a write",
+    ),
+    "refusing-followers": Variation(style=whole_program(PRIMARY), only=THREE_SETS, settings=OFFERS_LEADER),
+    "own-checker": Variation(
+        style=whole_program(PRIMARY), only=THREE_SETS, settings=OFFERS_LEADER, further_type="adapter:FEED"
+    ),
+    "idle-operator": Variation(
+        style=whole_program(PRIMARY), only=THREE_SETS, settings=OFFERS_LEADER + 'operator_actions = ["step_down"]'
+    ),
+    "idle-member-change": Variation(
+        style=whole_program(PRIMARY, MEMBER_HOOKS),
+        only=THREE_SETS,
+        settings=WITH_PRIMARY + 'offers = ["leader", "members"]',
+        breaks="a removed node leaves the members",
+    ),
 }

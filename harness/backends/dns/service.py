@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from checkers.exposure.protocols import DNS, USES
+from checkers.history import NOTHING_TO_HIT
 from faults.fault import Proof
 from faults.kinds.custom import Custom
 from faults.kinds.dns import TOLERANCE, Dns
@@ -129,7 +130,7 @@ class NameService:
         self._in_force.pop(name, None)
         if hits := self._hits.pop(name, 0):
             return {"bites": hits, "look_ups": hits}
-        return {"bites": 0, "skipped": NO_LATER_LOOK_UPS if self._askers else NO_LOOK_UPS}
+        return {"bites": 0, "skipped": NO_LATER_LOOK_UPS} if self._askers else _without_lookups()
 
     def may_delay(self, asker: int) -> bool:
         return any(fault.delay_ms and asker in fault.nodes for fault in self._in_force.values())
@@ -205,12 +206,16 @@ class NameService:
         if moves:
             return {"bites": len(moves), "addresses": ", ".join(f"{move.old} to {move.new}" for move in moves)}
         if not self._askers:
-            return {"bites": 0, "skipped": NO_LOOK_UPS}
+            return _without_lookups()
         called = [node for node in fault.nodes if node in self._looked_up and self._why_kept(node)]
         if not called:
             return {"bites": 0, "kept": "no peer had looked up the name"}
         name = self.zone.hostnames[called[0]]
         return {"bites": 0, "skipped": f"{name} keeps its address, because {self._why_kept(called[0])}"}
+
+
+def _without_lookups() -> Proof:
+    return {"bites": 0, "skipped": NO_LOOK_UPS, NOTHING_TO_HIT: NO_LOOK_UPS}
 
 
 def service_of_nodes(plan: Plan, tell: Tell, book: AddressBook | None) -> NameService:

@@ -629,8 +629,7 @@ class RealBackend:
             period = starvation.poll(polled_ns)
             is_own_load = own_load.fills_machine(polled_ns)
             if period is not None and self._observer is not None:
-                held_up = own_load.held_up or remote is not None  # a process that we cannot see may have waited
-                data = {"for_ns": period.duration_ns, "own": is_own_load, "held_up": held_up}
+                data = {"for_ns": period.duration_ns, "own": is_own_load}
                 for node in range(self._plan.cluster.nodes):
                     self._observer(node, "starved", period.end, time.time_ns(), data)
 

@@ -32,7 +32,7 @@ RESERVED_EVENT_NAMES = (
     *("decided", "decisions-failed", "decisions-missing", "harness-stood-still", "liar-signed", "hook-unconfirmed"),
     *("uses", "http-error", "long-wait", "alone", "still-alone", "alone-ended", "never-alone"),
     *("restart-took", "load-waited", "half-closed", "sent-lie", "control-run", "warm-up", "disk-unseen"),
-    "never-written",
+    *("never-written", "more-time"),
 )
 """The events that only the harness may record.  If a node reports an event with such a name, it is ignored."""
 EVENTS_RULE = '"events" is a list of {"name", "monotonic", "wall", "data"}, "next" the last one\'s number'

@@ -43,8 +43,6 @@ SHARE_MIN = 0.75
 """The minimum share of the CPU time that such a run has really used."""
 CPU_BOUND_SHARE = 0.7
 """A thread is CPU-bound if it runs for this share of the time in which it is not waiting for a CPU."""
-HELD_UP_SHARE = 0.25
-"""A process is held up if its threads together wait for a CPU for this share of the time."""
 READING_INTERVAL_NS = 400_000_000
 READINGS = 6
 """The number of readings in the sliding window, about two seconds.  In less time, a burst would look like spinning."""
@@ -104,24 +102,6 @@ def is_filling(before: dict[int, Usage], after: dict[int, Usage], elapsed_ns: in
     return share >= SHARE_MIN and demand(before, after, elapsed_ns) >= DEMAND_MIN * processors
 
 
-def is_held_up(before: dict[int, Usage], after: dict[int, Usage], elapsed_ns: int) -> bool:
-    """Return whether some process may have waited long for a CPU between two readings.
-
-    The waits of unseen processes are unknown, so the result is True if they have used any CPU time.
-    """
-    if UNSEEN not in after or after[UNSEEN].used_ns > before[UNSEEN].used_ns:
-        return True
-    for pid, usage in after.items():
-        earlier = before[pid].threads if pid in before else {}
-        waits = (
-            times.waited_ns - earlier.get(thread, ThreadTimes(0, 0)).waited_ns
-            for thread, times in usage.threads.items()
-        )
-        if sum(waits) >= HELD_UP_SHARE * elapsed_ns:
-            return True
-    return False
-
-
 class OwnLoad:
     """Tracks the processes of this harness's run, and their CPU use over a sliding window."""
 
@@ -141,8 +121,6 @@ class OwnLoad:
         self._examined: dict[int, int] = {}  # process id -> the number of scans that have seen it
         self._readings = deque([(now, self.read())], maxlen=READINGS)
         self._fills = False
-        self.held_up = False
-        """Whether some process has waited long for a CPU in the latest window.  `fills_machine` updates this."""
 
     def follow(self, containers: frozenset[str]) -> None:
         """Count the processes in the containers with these ids, too."""
@@ -156,7 +134,6 @@ class OwnLoad:
             self._readings.append((now, after))
             window_start, before = self._readings[0]
             self._fills = is_filling(before, after, now - window_start, len(self.processors))
-            self.held_up = is_held_up(before, after, now - window_start)
         return self._fills
 
     def read(self) -> dict[int, Usage]:

@@ -8,7 +8,8 @@ The checkers use the periods as follows (`checkers.evidence.load`).  Something i
 it: a missed deadline, a timeout, a write that has not reached all nodes, or work and traffic up to twice their budgets.
 *Outside load* is the CPU use of other programs.  The verdict is unknown in these cases:
 
-- Something was late, and outside load filled the machine for half of that time.
+- Something was late, and outside load filled the machine for half of that time.  After the heal, the nodes get more
+  time instead, and are then judged if they answer (`checkers.evidence.stuck`).
 - A fault did not prove its effect, and outside load filled the machine for a tenth of its time.
 - The run itself filled the machine while something was late, or for half of its time.
 """

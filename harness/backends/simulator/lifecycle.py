@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
 
-from checkers.exposure.spared_files import SPARED_FILES
+from checkers.exposure.spared_files import SPARED_FILES, spared_words
+from checkers.history import BEYOND_BACKEND
 from faults.fault import Proof
 from faults.kinds.disk import Disk
 from faults.kinds.join import Join
@@ -156,13 +157,16 @@ class Lifecycle:
     def _limits_of_power_loss(self, nodes: Iterable[int]) -> Proof:
         disks = [self._hosts[node].disk for node in nodes]
         if why := next(filter(None, (disk.why_no_power_loss() for disk in disks)), ""):
-            return {"skipped": f"{why}; this needs {local_backend()}"}
+            return _needs_real_nodes(why)
         spared = sorted({name for disk in disks for name in disk.spared_files()})
-        return {SPARED_FILES: ", ".join(spared[:FILES_NAMED_MAX])} if spared else {}
+        if not spared:
+            return {}
+        names = spared[:FILES_NAMED_MAX]
+        return {SPARED_FILES: ", ".join(names), BEYOND_BACKEND: spared_words(names)}
 
     def _skipped(self, what: str, nodes: Iterable[int]) -> Proof:
         why = next(filter(None, (self._hosts[node].disk.uncontrolled() for node in nodes)), "")
-        return {"skipped": f"{what}: {why}; this needs {local_backend()}"} if why else {}
+        return _needs_real_nodes(f"{what}: {why}") if why else {}
 
     def start_strangers(self, fault: str, stranger: Stranger) -> None:
         self.stop(fault, stranger)
@@ -178,3 +182,7 @@ class Lifecycle:
 def _proof(effects: Collection[int]) -> Proof:
     """`effects` has the number of effects on each node of a fault."""
     return {"bites": sum(effects), "bit": sum(map(bool, effects)), "of": len(effects)}
+
+
+def _needs_real_nodes(why: str) -> Proof:
+    return {"skipped": f"{why}; this needs {local_backend()}", BEYOND_BACKEND: why}

@@ -95,7 +95,8 @@ def with_membership(plan: Plan, subject: Subject, *, interval_ns: int) -> Plan:
     """Add or remove the requests that ask the nodes for their membership lists.
 
     A subject that does not offer `members` is never asked.  An adapter that offers them is asked every `interval_ns` in
-    every campaign, and the plan gets the checker for the answers.
+    every campaign, and any other subject in the campaign `opening-partition`, which tests the claim `membership`.  The
+    plan then gets the checker for the answers.
     """
     campaign_asks = asks_members(plan.checks)
     if MEMBERS not in subject.offers:
@@ -103,7 +104,8 @@ def with_membership(plan: Plan, subject: Subject, *, interval_ns: int) -> Plan:
             return plan
         others = (op for op in plan.operations if op.object or op.action != MEMBERS)
         return replace(plan, operations=tuple(others))
-    if subject.kind.has_adapter and not campaign_asks:
+    is_asked = subject.kind.has_adapter or plan.campaign == "opening-partition"
+    if is_asked and not campaign_asks:
         byzantine = byzantine_seats(plan)
         correct = loaded(plan.roles, [node for node in range(plan.cluster.nodes) if node not in byzantine])
         first_id = max((op.id for op in plan.operations), default=-1) + 1

@@ -20,8 +20,9 @@ The second part lets the verdict tell late convergence from none.  Three rules m
   probes that were queued behind those.  Only an asyncio program shows such late answers; for a server the harness
   cannot see them.  The number of restarts is limited.
 - A node that has not answered for a whole deadline has had its time.  The wait then ends without the second part.
-- On a busy machine the wait is extended once, because only a long series of prompt answers shows that nodes are stuck
-  and not merely slow (`checkers.evidence.stuck`).
+- On a busy machine the nodes get more time, at most MORE_TIME_MAX further deadlines, and are then judged
+  (`checkers.evidence.stuck`).  If the run itself has filled the machine, the observer waits as long, but the checkers
+  still count from the first deadline.
 """
 
 from __future__ import annotations
@@ -34,11 +35,13 @@ from msgspec.structs import replace
 from checkers import client_errors
 from checkers.evidence.differences import canonical
 from checkers.evidence.evidence import Evidence
-from checkers.evidence.stuck import STUCK_NS_MAX
-from checkers.history import BACKLOG, NOT_CONVERGED, QUIET, Complete, Invoke, ObjectEntry
+from checkers.evidence.spans import Span
+from checkers.evidence.stuck import MORE_TIME_MAX
+from checkers.history import BACKLOG, MORE_TIME, NOT_CONVERGED, QUIET, Complete, Invoke, ObjectEntry
 from checkers.queue.jobs import awaits_repeats
 from checkers.queue.runs import may_repeat
 from checkers.service.membership import WITHIN_S
+from checkers.verdict import Doubt
 from faults.kinds.leave import Leave
 from harness.backends.adapter_calls import OBSERVER, declared
 from harness.backends.backend import Answer, Backend, Op
@@ -90,7 +93,8 @@ class Observer:
         self._agreed_state: Hashable = None  # the state that all core nodes last had, or None
         self._given_up: set[int] = set()  # the nodes that have not answered for a whole deadline
         self._has_silent_node = False  # whether the latest poll lacks the answer of a node in `_given_up`
-        self._is_extended = False  # whether a busy machine has extended the wait
+        self._busy_restarts = 0  # how often a busy machine has started the deadline again
+        self._checked_deadline_at = 0  # the last deadline at which the machine's load was looked up
         self._load_evidence: Evidence | None = None  # built when first needed
         self._poll_start_index = 0  # the index in the history of the first event of the latest poll
         self._lacks_writes: dict[Hashable, bool] = {}  # a cache of `lacks_writes`, by agreed state
@@ -118,11 +122,6 @@ class Observer:
     def is_overdue(self) -> bool:
         """Whether the deadline has passed."""
         return self._backend.now() >= self._deadline_at
-
-    @property
-    def busy_extra_ns(self) -> int:
-        """By how much a wait is extended if a busy machine could explain its failure."""
-        return min(self.deadline_ns, STUCK_NS_MAX)
 
     @property
     def spread_ns(self) -> int:
@@ -185,12 +184,14 @@ class Observer:
             await self._detect_silent_nodes()
         while True:
             self._agreed_state = await self._common_state(final=False)
-            if self._has_silent_node and backend.now() >= self._deadline_at and operator and await operator():
+            if self.is_overdue and within_ns is None:
+                self._give_more_time_if_busy()
+            if self._has_silent_node and self.is_overdue and operator and await operator():
                 return await self.converge(within_ns)
-            if backend.now() >= self._deadline_at and within_ns is None and self._is_clearing_backlog():
+            if self.is_overdue and within_ns is None and self._is_clearing_backlog():
                 self._restart_deadline()
-            if self._agreed_state is None and within_ns is None:
-                self._adjust_give_up_time()
+            if self._agreed_state is None and within_ns is None and self._has_silent_node and self.is_overdue:
+                self._give_up_at = backend.now()
             if self._may_stop_waiting(self._agreed_state) or backend.now() >= self._give_up_at:
                 return self._agreed_state is not None
             await sleep(backend, self._pause_ns())
@@ -210,18 +211,27 @@ class Observer:
     def forget_silence(self) -> None:
         """Give each node a new deadline to answer, because an operator has helped."""
         self._given_up.clear()
-        self._has_silent_node = self._is_extended = False
+        self._has_silent_node = False
 
-    def _adjust_give_up_time(self) -> None:
-        """While the nodes differ, end the wait early for a silent node, or extend it once on a busy machine."""
-        now = self._backend.now()
-        if self._is_extended:
+    def _give_more_time_if_busy(self) -> None:
+        """Start the deadline again if the machine had no idle CPU for half of it, unless that limit is reached."""
+        if self._busy_restarts >= MORE_TIME_MAX or self._checked_deadline_at == self._deadline_at:
             return
-        if self._has_silent_node and now >= self._deadline_at:
-            self._give_up_at = now
-        if now >= self._give_up_at and Evidence(self.recorder.history).too_busy:
-            self._is_extended = True
-            self._give_up_at = now + self.busy_extra_ns
+        self._checked_deadline_at = self._deadline_at
+        busy = self.busy_since(self._deadline_at - self.deadline_ns)
+        if busy is None:
+            return
+        now = self._backend.now()
+        self._busy_restarts += 1
+        self._deadline_at = self._give_up_at = now + self.deadline_ns
+        self._given_up.clear()
+        self._has_silent_node = False
+        if busy.load == "outside":
+            self.recorder.node(self.core[0], MORE_TIME, now, now, 0, {})
+
+    def busy_since(self, since: int) -> Doubt | None:
+        """Return whose load it was, if the machine has had no idle CPU for half of the time after `since`."""
+        return Evidence(self.recorder.history).starvation(Span(since, self._backend.now()))
 
     async def stay_quiet(self, quiet: Quiet) -> None:
         """Wait without sending anything.

@@ -36,7 +36,7 @@ from msgspec.structs import replace
 from checkers import client_errors
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
-from checkers.evidence.spans import Span
+from checkers.evidence.stuck import MORE_TIME_MAX
 from checkers.history import RECOVERY, Complete, History, Invoke, ObjectEntry, Phase
 from checkers.service import repeated_load
 from checkers.service.absent_nodes import TRIES_MIN
@@ -156,7 +156,8 @@ class Recovery:
                 if is_refused_repeatedly(header, self._requests_so_far()):
                     self._refused.append(next_series)
                     continue
-            if await is_served(next_series, within_ns=self._observer.deadline_ns, goes_on=self._extend_timeout):
+            goes_on = partial(self._gets_another_round, since=self._backend.now())
+            if await is_served(next_series, within_ns=self._observer.deadline_ns, goes_on=goes_on):
                 continue
             if not is_users_refusal(header, self._requests_so_far()[-1]):
                 return False
@@ -190,6 +191,13 @@ class Recovery:
         role = f"{repeated_load.series_name(series)}.{RECOVERY}"
         return (await self._observer.survey([node], op, writes=writes, role=role, timeout_ns=self._timeout_ns))[node]
 
+    def _gets_another_round(self, *, since: int) -> bool:
+        """Return whether a series that has failed for a deadline is sent again: with a longer timeout, or if busy."""
+        if self._extend_timeout():
+            return True
+        has_time = self._backend.now() < since + (1 + MORE_TIME_MAX) * self._observer.deadline_ns
+        return has_time and self._observer.busy_since(since) is not None
+
     def _extend_timeout(self) -> bool:
         """Increase the timeout to half a deadline if the latest requests timed out.  Return whether it has changed.
 
@@ -217,8 +225,8 @@ class Recovery:
     async def _await_new_writes(self) -> None:
         """Read all nodes until they show the new writes, or their time is over.
 
-        The last reads are sent only after that time, so that the nodes get all of it.  On a busy machine it is extended
-        once.
+        The last reads are sent only after that time, so that the nodes get all of it.  On a busy machine they get
+        MORE_TIME_MAX further deadlines.
         """
         observer, backend = self._observer, self._backend
         started_at = backend.now()
@@ -232,9 +240,9 @@ class Recovery:
             if not missing:
                 return
             if asked_at >= until:
-                if is_extended or not self._is_busy(since=started_at):
+                if is_extended or not observer.busy_since(started_at):
                     return
-                until, is_extended = until + observer.busy_extra_ns, True
+                until, is_extended = until + MORE_TIME_MAX * observer.deadline_ns, True
             pause_ns = max(observer.poll_ns, (backend.now() - started_at) // BACKOFF_DIVISOR)
             await sleep(backend, max(0, min(pause_ns, until - backend.now())))
 
@@ -255,10 +263,6 @@ class Recovery:
         first = next(index for index in reversed(range(len(events))) if isinstance(events[index], Phase))
         header = replace(self._recorder.history.header, core=list(self._observer.core))
         return History(header, events[first:])
-
-    def _is_busy(self, *, since: int) -> bool:
-        """Return whether the machine has been short of CPU at some time after `since`."""
-        return Evidence(self._recorder.history).starvation(Span(since, self._backend.now())) is not None
 
     async def _run_steps(self, steps: list[tuple[ObjectEntry, str]]) -> bool:
         """Try each (object, step) on its nodes, and retry where it fails until the time is over.
@@ -284,9 +288,9 @@ class Recovery:
             if is_time_up and not only_silent_nodes_left and self._extend_timeout():
                 continue
             if is_time_up:
-                if only_silent_nodes_left or is_extended or not self._is_busy(since=self._healed_at):
+                if only_silent_nodes_left or is_extended or not observer.busy_since(self._healed_at):
                     break
-                until, is_extended = backend.now() + observer.busy_extra_ns, True
+                until, is_extended = backend.now() + MORE_TIME_MAX * observer.deadline_ns, True
             await sleep(backend, self._pause_ns)
         return False
 

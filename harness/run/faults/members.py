@@ -12,6 +12,8 @@ Other faults go on meanwhile, so a request can fail or have an unknown outcome. 
 correct system, so these rules hold:
 
 - A disk is wiped only after a confirmed removal.  Even a node that crashed while joining may have voted already.
+- If the subject offers `members`, another node must also stop listing the removed one.  Without that offer, the proof
+  says only that the methods were called.
 - Only a minority is out at a time.  A further change waits, because an added node counts in quorums before it runs.
 - An unanswered request may still be in flight, and could undo the next change.  So the node that it went to must first
   answer another request.
@@ -31,12 +33,14 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from checkers.evidence.excuses import EXCUSED, EXPECTED
+from checkers.exposure.calls import ONLY_CALLED
 from checkers.history import NodeEvent
 from faults.fault import Proof
 from faults.kinds.member import Member
 from faults.planned import PlannedFault
 from harness.backends.backend import Answer, Backend, Op
 from harness.plan.limits import MILLISECOND, SECOND
+from harness.plan.members import MEMBERS, asks_members
 from harness.plan.plan import Plan
 from harness.run.after_heal.observer import DEADLINE_GRACE
 from harness.run.load.survey import Survey
@@ -117,11 +121,25 @@ class MemberChange:
 
         if await self._request_until_confirmed(REMOVE_MEMBER, should_give_up):
             self._run.removed.add(self._node)
-            return {"bites": 1}  # the stored key for the number of hits
+            return {"bites": 1, **await self._proof_of_removal()}  # "bites" is the stored key for the number of hits
         if self._counts["unknown"]:
             raise self._unconfirmed_error(REMOVE_MEMBER)
         self._record(EXPECTED, "it has stayed a member")
         raise NotDone(f"{REMOVE_MEMBER} was refused: {self._last_error}", {**self._counts})
+
+    async def _proof_of_removal(self) -> Proof:
+        """Wait until another member no longer lists the node.  Raises NotDone if all still do after the heal."""
+        if not asks_members(self._run.plan.checks):
+            return {ONLY_CALLED: f"{REMOVE_MEMBER} (offer {MEMBERS} to have its effect checked)"}
+        name, has_timed_out = self._backend.agents()[self._node], self._start_timeout()
+        while not has_timed_out():
+            for member in sorted(set(self._voters) - self._run.removed):
+                answer = await self._invoke(member, Op("", "", MEMBERS))
+                if answer.outcome == "ok" and name not in answer.value:
+                    return {"removal_seen_by": member}
+            await sleep(self._backend, RETRY_INTERVAL_NS)
+        problem = f"{REMOVE_MEMBER} of node {self._node} has returned, but the node never left any node's {MEMBERS}"
+        raise NotDone(problem, {**self._counts, "fault_lost": problem})
 
     async def stop(self, _: object) -> Proof:
         """Add the node again, and wait until it is ready."""

@@ -314,7 +314,7 @@ class Injection:
         if isinstance(fault, Burst):
             return BurstOfLoad(faults.clients)
         if isinstance(fault, Operator):
-            return OperatorAction(fault, faults.plan, self._backend, faults.clients)
+            return OperatorAction(fault, faults.plan, self._backend, faults.clients, leader=self.leader)
         if isinstance(fault, Signer):
             return SignerRequests(fault, self.planned.id, faults.plan, self._backend, faults.recorder, faults.clients)
         return fault_of(fault) if isinstance(fault, Custom) else fault

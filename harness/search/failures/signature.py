@@ -22,12 +22,13 @@ import msgspec
 
 from checkers.evidence.operations import QUESTIONS
 from checkers.service import commands, crashes
-from checkers.verdict import Anomaly, Verdict
+from checkers.verdict import DIRECTION, Anomaly, Verdict
 from harness.explain.leaders import without_questions
 from harness.explain.render import LOST_WRITE, causes, failing_anomalies
 from harness.explain.schedule import size, targets
 from harness.fit.fit import fault_kinds
 from harness.plan.plan import Plan
+from harness.shrink.target import directions
 
 SIZE_FACTOR = 3
 """The maximum ratio between the sizes of two similar schedules.
@@ -46,6 +47,7 @@ class Symptom(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fi
     Most anomalies have no cause.  These have one:
 
     - A crash.  Its cause includes the deepest frame of the user's code, if the crash names one.
+    - A number outside of its range.  Its cause is "too high" or "too low".
     - A missed budget.  Its cause is the budget's name.
     - A lost write that another node still has.  Its cause is ON_SOME_NODES, because a write that was not replicated
       is a different bug from the loss of all copies.
@@ -91,7 +93,7 @@ def _cause_of(anomaly: Anomaly, plan: Plan) -> str:
     """Return the `Symptom.cause` of an anomaly, or "" if it has none."""
     if anomaly.name == LOST_WRITE and 0 < len(anomaly.data.get("nodes", ())) < len(plan.core):
         return ON_SOME_NODES
-    if cause := anomaly.data.get("cause"):
+    if cause := anomaly.data.get("cause") or anomaly.data.get(DIRECTION):
         return str(cause)
     budget = anomaly.data.get("budget")
     return budget if isinstance(budget, str) else ""
@@ -174,5 +176,5 @@ def _main_symptom(verdict: Verdict) -> Symptom | None:
     ranked_anomalies = targets(failing_anomalies(verdict), verdict)
     if not ranked_anomalies:
         return None
-    first_cause = next(iter(causes(verdict)), "")
-    return Symptom(ranked_anomalies[0], first_cause)
+    name = ranked_anomalies[0]
+    return Symptom(name, next(iter([*causes(verdict), *directions(verdict, name)]), ""))

@@ -15,7 +15,8 @@ rerun in the same way.  What they cannot explain is a new bug.  The rerun shows 
 in place of the first run.
 
 An acceptance counts only while the bug's own plan still fails, so that plan is run once before the first comparison.
-If the bug is a crash, this run also shows the line at which it crashes today, after any edits of the code.
+A symptom of the stored cover counts only if this run has it, too.  If the bug is a crash, this run also shows the line
+at which it crashes today, after any edits of the code.
 
 These rules cannot recognise a second bug that has the symptoms and the faults of an accepted one.  So the summary of
 each search prints the covers, and the user can see what may be hidden.
@@ -35,12 +36,12 @@ from harness.fit.fit import RunTarget
 from harness.outcome.ledger import Ledger
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.search.failures.signature import ON_SOME_NODES, Symptom, symptoms_of
+from harness.search.failures.signature import Symptom, symptoms_of
 from harness.search.known_bugs.corpus_entry import CorpusEntry
 from harness.search.known_bugs.cover import fault_kinds_in, with_only_kinds, without_kinds
 from harness.search.known_bugs.retest import Retest, ran_to_completion, retest, run_if_possible
 from harness.shrink.frozen import frozen, is_reactive
-from harness.shrink.target import traits_for
+from harness.shrink.target import checker_of
 from harness.support.errors import BadInput
 
 NO_COVER = "nothing, because its own schedule came to no verdict"
@@ -71,6 +72,11 @@ class AcceptedBugs:
         """Register each bug in the ledger of a search, so that the summary lists it with its cover."""
         for file, bug in self.bugs.items():
             ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted, covers=bug.cover.describe())
+
+    def describe_cover(self, file: str) -> str:
+        """Return what the bug in `file` covers today.  Call `retest` first."""
+        symptoms = sorted(self._current_symptoms[file], key=str)
+        return replace(self.bugs[file].cover, symptoms=symptoms).describe()
 
     def judge(self, run: Result, where: RunTarget) -> Judgement:
         """Compare a run that has unexpected anomalies with the accepted bugs.  This may take further runs."""
@@ -148,12 +154,7 @@ class AcceptedBugs:
         if file not in self._current_symptoms:
             with suppress(BadInput):  # the bug's own test says what is wrong
                 self._reproduce(file, where)
-        covered = self._current_symptoms[file].intersection(symptoms)
-        if cover.faults and any(traits_for(symptom.anomaly, None).explains_others for symptom in covered):
-            # Some anomalies, such as a forked log, can cause any other anomaly.  So all symptoms count as covered for
-            # now, and the rerun without the bug's faults shows whether one of them comes from another bug.
-            return frozenset(symptoms)
-        return covered
+        return self._current_symptoms[file].intersection(symptoms)
 
     def _reproduce(self, file: str, where: RunTarget) -> Retest:
         """Run the bug's own plan on the bug's own backend, and cache what it covers today.  Raises BadInput."""
@@ -166,7 +167,7 @@ class AcceptedBugs:
             return Retest("cannot run", obstacles=(obstacle,))
         result = retest(_prepared_for_retest(bug), where)
         if result.state == "shows" and result.run is not None:
-            self._current_symptoms[file] = _updated_symptoms(bug, result.run)
+            self._current_symptoms[file] = _symptoms_today(bug, result.run)
         return result
 
 
@@ -194,37 +195,28 @@ def _prepared_for_retest(bug: CorpusEntry) -> CorpusEntry:
 
     - The plan before shrinking may have more kinds of faults than the shrunk plan.  Those are removed, because they
       could trigger another bug.
-    - The shrunk plan has only one checker, but the cover may include a crash that another checker reports.  That
-      checker is added again, so that the run shows the line of the crash in today's code.
+    - The shrunk plan has only one checker.  The others are added again, so that the run shows all symptoms.
     """
     unshrunk = bug.before_shrinking
     if unshrunk is None:
         return bug
     if not is_reactive(unshrunk):
         unshrunk = with_only_kinds(unshrunk, fault_kinds_in(bug.plan))
-    missing_checkers = {symptom.anomaly.partition("/")[0] for symptom in bug.cover.symptoms if symptom.has_line}
+    missing_checkers = {checker_of(symptom.anomaly) for symptom in bug.cover.symptoms}
     missing_checkers -= {check.name for check in bug.plan.checks}
     checks = (*bug.plan.checks, *(check for check in unshrunk.checks if check.name in missing_checkers))
     return replace(bug, plan=replace(bug.plan, checks=checks), before_shrinking=unshrunk)
 
 
-def _updated_symptoms(bug: CorpusEntry, run: Result) -> frozenset[Symptom]:
-    """Return the symptoms that the bug covers in today's code.  `run` is a new run of its plan that has shown the bug.
-
-    A symptom's *cause* is the detail that tells it from other anomalies of the same name, such as the line of a crash.
-    If an edit has moved that line, the symptom with the new line replaces the stored one.
-    """
+def _symptoms_today(bug: CorpusEntry, run: Result) -> frozenset[Symptom]:
+    """Return the symptoms of `run` that the bug covers.  `run` is a new run of its plan that has shown the bug."""
     observed = symptoms_of(run.plan, run.verdict)
-    has_default_cover = bug.covers is None  # the file stores no cover, so `bug.cover` is derived from its anomalies
-    updated: set[Symptom] = set()
-    for symptom in bug.cover.symptoms:
-        if has_default_cover and not symptom.cause:
-            # The file has not recorded this anomaly's cause, so accept the causes that it has in this run.
-            updated.update(found for found in observed if found.anomaly == symptom.anomaly)
-            # A lost write that some nodes still have gets the cause ON_SOME_NODES.  Accept that milder loss, too.
-            updated.add(Symptom(symptom.anomaly, ON_SOME_NODES))
-        if symptom in observed or not symptom.has_line:
-            updated.add(symptom)
-        elif moved := next(filter(symptom.may_have_moved_to, observed), None):
-            updated.add(moved)
-    return frozenset(updated)
+    covered: set[Symptom] = set()
+    for stored in bug.cover.symptoms:
+        if stored in observed:
+            covered.add(stored)
+        elif not stored.cause:  # the file has not recorded the cause, such as "too low"
+            covered.update(found for found in observed if found.anomaly == stored.anomaly)
+        elif stored.has_line and (moved := next(filter(stored.may_have_moved_to, observed), None)):
+            covered.add(moved)
+    return frozenset(covered)

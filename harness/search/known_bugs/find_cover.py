@@ -1,18 +1,14 @@
 """Finds the *cover* of an accepted bug: the anomalies and the kinds of faults with which a failure counts as that bug.
 
-`knhk keep --accept` calls `find_cover` once, and stores the result in the bug's corpus file.  If a cover is too narrow,
-the accepted bug keeps failing sweeps.  If it is too wide, it hides other bugs.  So it is found by experiments, which
-start from the bug's *smallest schedule* (its shrunk plan), and have three steps:
+`knhk keep --accept` calls `find_cover` once, and stores the result in the bug's corpus file.  The anomalies are those
+of the bug's *smallest schedule* (its shrunk plan), which the user has seen.  Any other anomaly may be a second bug.
+The faults are found by experiments, in two steps:
 
 1. *Needed faults.*  Remove each kind of fault from the smallest schedule in turn.  The kind is needed if the bug then
    no longer shows, not even with other times and seeds.
 2. *Alternatives.*  Replace each needed kind by each other kind that the subject's campaigns have.  So a bug that was
    found under a partition may also be covered under a pause.  Another fault may need a few more operations to show the
    bug, so the plan before shrinking is tried, too.
-3. *Further symptoms.*  Run the subject's campaigns, because one bug makes several checkers fail, and a long run has
-   more anomalies than a schedule of three steps.  An anomaly is added if it needs exactly the bug's faults, and is
-   related to the bug: it occurs in one run with a covered anomaly, or comes from the same checker, or both are lost
-   writes.  A crash is covered only if the smallest schedule has it.
 
 Step 2 uses only the bug's own plans.  If it learned from any failure of a campaign, the cover would grow to include
 each other bug with the same anomaly.
@@ -22,7 +18,6 @@ A bug on real nodes gets only step 1, because those runs are slow, and a pass pr
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import product
@@ -30,7 +25,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from checkers.long_wait import LOSSES, UNCITED_LOSSES
 from harness.backends.registry import has_virtual_time
 from harness.backends.support import kind_named
 from harness.fit.fit import RunTarget, plan_for
@@ -54,8 +48,6 @@ from harness.search.known_bugs.cover import (
 from harness.search.known_bugs.nearby import TryLimits, nearby_schedules
 from harness.search.known_bugs.retest import run_if_possible
 from harness.search.known_bugs.substitutes import samples_by_kind, substituted_plans
-from harness.shrink.frozen import is_reactive
-from harness.shrink.target import checker_of
 from harness.support.errors import BadInput
 from harness.support.progress import state_of
 
@@ -63,12 +55,8 @@ NEARBY_TRIES = TryLimits(short=8, long=1)
 """How many variations of a plan must pass in step 1 before the removed fault counts as needed."""
 SEEDS = 8
 """The number of plans to take from a campaign whose seeds differ much, such as a swarm."""
-RUNS_WITHOUT_NEW_SYMPTOM = 40
-"""Step 3 ends after this many runs in a row that add nothing."""
 TIMING_KINDS = {kind_named("latency"), kind_named("slow-disk")}
 """The kinds of faults that only widen the races that any run has.  They stay where other faults are removed."""
-LOST_WRITES = {f"{checker}/{name}" for checker, names in (LOSSES | UNCITED_LOSSES).items() for name in names}
-"""The anomalies that report a lost write.  Each data type has its own name for that."""
 STEP_WORK_S_MAX = 60.0
 """The limit of each step in work seconds, which are counted, and not timed.  A slow server gets a narrower cover."""
 PROGRESS_EVERY_S = 10.0
@@ -112,11 +100,7 @@ class _Experiments:
             campaign_plans.insert(0, before_shrinking)
             if (unshrunk := self._unshrunk_plan(before_shrinking, fault_kinds_in(plan))) is not None:
                 bug_plans.append(unshrunk)
-        cover = Cover(symptoms, [self._with_alternatives(kinds, bug_plans, campaign_plans) for kinds in needs])
-
-        self._begin_step()
-        further_symptoms = list(self._further_symptoms(cover, campaign_plans))
-        return replace(cover, symptoms=list(dict.fromkeys([*symptoms, *further_symptoms])))
+        return Cover(symptoms, [self._with_alternatives(kinds, bug_plans, campaign_plans) for kinds in needs])
 
     # Step 1
 
@@ -168,47 +152,6 @@ class _Experiments:
                 kinds = with_implied([*kinds, kind])
         return kinds
 
-    # Step 3
-
-    def _further_symptoms(self, cover: Cover, campaign_plans: list[Plan]) -> Iterator[Symptom]:
-        """Yield the symptoms that the bug causes in the campaigns, and that `cover` lacks."""
-        if cover.faults:  # a reactive plan chooses its faults as it runs, so it may turn out to have the right ones
-            plans = [plan for plan in campaign_plans if cover.is_possible_in(plan) or is_reactive(plan)]
-        else:  # only a run without faults shows that an anomaly needs none
-            plans = [with_only_kinds(plan, TIMING_KINDS) for plan in campaign_plans if not is_reactive(plan)]
-        covered = set(cover.symptoms)
-        runs_left = RUNS_WITHOUT_NEW_SYMPTOM
-        for run in self._run_each(_most_varied_first(plans)):
-            symptoms = symptoms_of(run.plan, run.verdict)
-            new = [symptom for symptom in symptoms if symptom not in covered and not _is_crash(symptom)]
-            if covered.isdisjoint(symptoms):
-                new = [symptom for symptom in new if any(_are_related(symptom, own) for own in self._own_symptoms)]
-            if new and cover.faults:
-                new = self._caused_by_covered_faults(cover, run, new)
-            covered.update(new)
-            yield from new
-            runs_left = RUNS_WITHOUT_NEW_SYMPTOM if new else runs_left - 1
-            if not runs_left:
-                return
-
-    def _caused_by_covered_faults(self, cover: Cover, run: Result, symptoms: list[Symptom]) -> list[Symptom]:
-        """Return those `symptoms` of the run that need each of the bug's faults, and no other fault."""
-        plan = with_ordinary_faults(run)
-        has_other_faults = bool(fault_kinds_in(plan) - cover.kinds)
-        # Keep the symptoms that remain without the other faults ...
-        isolated = self._run(with_only_kinds(plan, cover.kinds)) if has_other_faults else run
-        if isolated is None or not cover.is_possible_in(isolated.plan if has_other_faults else plan):
-            return []
-        symptoms = [symptom for symptom in symptoms if symptom in symptoms_of(isolated.plan, isolated.verdict)]
-        if not symptoms:
-            return []
-        # ... and that disappear without each of the bug's faults.
-        for kinds in cover.faults:
-            control = self._run(without_kinds(plan, kinds))
-            remaining = symptoms_of(control.plan, control.verdict) if control is not None else symptoms
-            symptoms = [symptom for symptom in symptoms if symptom not in remaining]
-        return symptoms
-
     # Running plans
 
     def _first_with_bug(self, plans: Iterable[Plan]) -> Plan | None:
@@ -231,7 +174,7 @@ class _Experiments:
         if self._step_work.work_s > STEP_WORK_S_MAX:
             return None
         self._run_count += 1
-        self._show_progress((self._step - 1) / 3, f"step {self._step} of 3, run {self._run_count}")
+        self._show_progress((self._step - 1) / 2, f"step {self._step} of 2, run {self._run_count}")
         return run_if_possible(plan, self._where, repeat=False)
 
 
@@ -247,15 +190,6 @@ def _fault_needs(plan: Plan) -> list[list[str]]:
     return needs
 
 
-def _are_related(symptom: Symptom, other: Symptom) -> bool:
-    """Return whether one checker reports both symptoms, or both are lost writes."""
-    return checker_of(symptom.anomaly) == checker_of(other.anomaly) or {symptom.anomaly, other.anomaly} <= LOST_WRITES
-
-
-def _is_crash(symptom: Symptom) -> bool:
-    return symptom.has_line or symptom.anomaly.startswith("crashes/")
-
-
 def _campaign_plans(campaigns: Iterable[Path], where: RunTarget) -> Iterator[Plan]:
     """Yield one plan of each campaign that the subject can run, or SEEDS plans if its seeds differ much."""
     for path in campaigns:
@@ -267,30 +201,3 @@ def _campaign_plans(campaigns: Iterable[Path], where: RunTarget) -> Iterator[Pla
                 if plan_obstacles(plan, where.backend, where.subject):
                     break
                 yield plan
-
-
-def _most_varied_first(plans: list[Plan]) -> Iterator[Plan]:
-    """Yield the plans in an order that reaches many different anomalies early, because step 3 may end early.
-
-    The first plan stays first.  After it comes always the plan whose features have had the fewest runs.  In a tie, the
-    plan with fewer operations wins.
-    """
-    runs_by_feature = Counter[str]()
-    remaining = [(plan, _features_of(plan)) for plan in plans]
-
-    def priority(index: int) -> tuple[float, int]:
-        plan, features = remaining[index]
-        novelty = sum(1 / (1 + runs_by_feature[feature]) ** 2 for feature in features)
-        return novelty, -len(plan.operations)
-
-    while remaining:
-        index = max(range(len(remaining)), key=priority) if runs_by_feature else 0
-        plan, features = remaining.pop(index)
-        runs_by_feature.update(features)
-        yield plan
-
-
-def _features_of(plan: Plan) -> list[str]:
-    """Return what decides which anomalies a run can have: its campaign, checkers, types and cluster size."""
-    types = {f"{entry.type} on {plan.cluster.nodes} nodes" for entry in plan.objects}
-    return sorted({plan.campaign, *types, *(check.name for check in plan.checks)})

@@ -119,7 +119,8 @@ def _record_accepted(known: KnownFailures, file: str, result: Retest, where: Run
         known.ledger.accepted[file].is_gone = True
     elif result.state == "shows" and result.run is not None:
         run = seed_result_with_claims(result.run, where, None, is_smallest=True)
-        known.ledger.add_accepted(file, run.claims_broken)
+        known.ledger.add_accepted(file, run)
+        known.ledger.accepted[file].covers = known.accepted.describe_cover(file)
     else:
         known.ledger.accepted[file].covers = NO_COVER
 

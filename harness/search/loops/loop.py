@@ -28,6 +28,7 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 import time
 from collections import deque
 from collections.abc import Iterator
@@ -57,7 +58,7 @@ from harness.search.loops.workers import (
     worker_has_died,
 )
 from harness.search.seeds.seed import run_batch
-from harness.search.summary.results import NOT_STARTED, count_situations
+from harness.search.summary.results import NOT_STARTED, count_situations, failure_of
 from harness.search.work import BATCH_MAX, BATCH_S, CampaignProgress, Job, Until, Work
 from harness.shrink.smallest import knhk_program
 from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
@@ -102,6 +103,7 @@ class Loop:
         """The errors that have ended campaigns, without node numbers.  Each is reported only once."""
         self._refusals: set[str] = set()
         """What the subject has done that the simulator does not support, without numbers."""
+        self._announced: set[str] = set()
         self._identical_reruns = 0
         """How many runs were made twice to check determinism, and gave the same trace.  After a few, fewer seeds get
         this check."""
@@ -112,7 +114,8 @@ class Loop:
     def run(self) -> Iterator[CampaignProgress]:
         """Run the search, and yield each campaign when it has ended."""
         workers = self._start_workers()
-        self._totals.begun = time.monotonic()
+        begun = time.monotonic()
+        self._totals.begun = self._totals.begun or begun  # a sweep may have several loops
         left_s = self._until.seconds
         unfinished = list(self._work.campaigns)
         with state_of("sweep") as show_progress:
@@ -130,10 +133,13 @@ class Loop:
                 for progress in self._finished_among(unfinished):
                     unfinished.remove(progress)
                     yield self._close_campaign(progress)
-                elapsed_s = time.monotonic() - self._totals.begun
+                elapsed_s = time.monotonic() - begun
                 left_s = self._until.seconds - elapsed_s
                 self._work.queue_shrinks(has_new_runs=self._has_new_runs(left_s), workers=workers.size)
-                show_progress(min(1.0, self._fraction_done(elapsed_s)), self._totals.progress())
+                state = self._totals.progress()
+                if self._is_shrinking():
+                    state += "; shrinking a failure"
+                show_progress(min(1.0, self._fraction_done(elapsed_s)), state)
         past_heal = self._past_heal(workers)
         if problem := workers.problem():
             self._ledger.lost.append(problem)
@@ -162,11 +168,14 @@ class Loop:
         past_grace_s = -left_s - grace_s
         if self._real and self._ledger.ended_by_failure:
             # Wait only for shrinks.  A further real run may take minutes, and cannot change the exit code.
-            is_shrinking = any(running.queue is self._work.shrinks for running in self.running.values())
-            return past_grace_s < 0 and (is_shrinking or bool(self._work.shrinks))
+            return past_grace_s < 0 and self._is_shrinking()
         if past_grace_s < 0:
             return True
         return past_grace_s < FINISH_S and bool(self._past_heal(workers))
+
+    def _is_shrinking(self) -> bool:
+        shrinks = self._work.shrinks
+        return bool(shrinks) or any(running.queue is shrinks for running in self.running.values())
 
     def _has_hanging_batch(self) -> bool:
         oldest_start = next(iter(self._batch_start_times.values()), inf)
@@ -370,6 +379,7 @@ class Loop:
                 self._count_skipped_seed(progress, run)
             else:
                 self._count_run(progress, run)
+            self._announce_if_new_failure(progress, run)
             self._work.record_run(progress, run)
         last = runs[-1]
         is_failure = not last.as_expected and last.validity != "unknown"
@@ -386,6 +396,14 @@ class Loop:
             progress.seeds_left = 0
         else:
             self._requeue(job, job.seeds[len(runs) :])
+
+    def _announce_if_new_failure(self, progress: CampaignProgress, run: SeedResult) -> None:
+        """Print a failure with its folder now, because the search and the shrinking may go on for minutes."""
+        failure = failure_of(run)
+        is_failure = not run.as_expected and run.validity != "unknown"
+        if self._work.announces_failures and is_failure and failure not in self._announced:
+            self._announced.add(failure)
+            say(f"found in {progress.name} seed {run.seed}: {failure}: {run.kept or 'not stored'}", file=sys.stderr)
 
     def _requeue(self, job: Job, seeds: list[int]) -> None:
         """Queue a new batch with the `seeds` that `job` has not reached."""

@@ -85,7 +85,7 @@ class RunList:
         # The loop updates the campaigns and the ledger after each of this shard's runs.  So the scheduler gets copies.
         self._original_by_copy = {_copy_of(campaign, first_seed): campaign for campaign in campaigns}
         self._copies = list(self._original_by_copy)
-        own_ledger = Ledger(claims=ledger.claims, accepted=deepcopy(ledger.accepted))
+        own_ledger = Ledger(claims=ledger.claims if ledger.must_test_claims else {}, accepted=deepcopy(ledger.accepted))
         self._scheduler = FeedbackScheduler(self._copies, own_ledger, counts_work=True)
         self._pending_samples: deque[_Sample] = deque()
         self._sampled_work: dict[CampaignProgress, list[float]] = defaultdict(list)

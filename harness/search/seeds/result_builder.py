@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from checkers.cost.traffic import PEER_MESSAGES
 from checkers.evidence.evidence import Evidence
+from checkers.exposure.calls import only_called
 from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.snapshots import snapshot_was_sent
 from checkers.exposure.spared_files import spared_files
@@ -47,7 +48,9 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
     hits = hits_on_subject(verdict)  # by fault, how often it had an effect on the subject
     kinds_by_fault = _kinds_by_fault(outcome)
     injected_kinds = {kind for kinds in kinds_by_fault.values() for kind in kinds}
-    effective_kinds = {kind for fault, kinds in kinds_by_fault.items() if hits.get(fault) for kind in kinds}
+    called = only_called(event for _, event in outcome.evidence.faults)
+    effective = [fault for fault in kinds_by_fault if hits.get(fault) and fault not in called]
+    effective_kinds = {kind for fault in effective for kind in kinds_by_fault[fault]}
     in_this_run = f", in {outcome.plan.campaign} seed {outcome.plan.seed}"
     lines: list[str] = []
     summary: list[str] = []
@@ -76,6 +79,8 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         transport=transport_of(outcome.plan, outcome.history.header.backend, outcome.history.header.subject),
         situations=_situations_reached(verdict),
         kinds=sorted(effective_kinds),
+        only_called={kinds_by_fault[fault][0]: words for fault, words in called.items() if kinds_by_fault.get(fault)},
+        backend=outcome.history.header.backend,
         kinds_planned=sorted(injected_kinds),
         fitted=outcome.plan.fitted,
         retried=tries,

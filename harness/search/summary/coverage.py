@@ -140,6 +140,8 @@ class Coverage(msgspec.Struct):
     """By backend, which cases of the campaign `partial-faults` have run."""
     talking_roles: set[RolePair] = set()
     """The pairs of roles that have exchanged messages."""
+    only_called: set[str] = set()
+    """The methods that faults have called, without anything that shows their effect."""
 
     # Collecting
 
@@ -156,7 +158,8 @@ class Coverage(msgspec.Struct):
         if result.listed is not None:
             self._add_partial_fault_cases(where.backend, result.listed)
         self.talking_roles.update(result.talking_roles or ())
-        self.kinds_planned.update(result.kinds_planned)
+        self.kinds_planned.update(set(result.kinds_planned).difference(result.only_called))
+        self.only_called.update(result.only_called.values())
         self.spared_files.update(result.spared_files)
         self._add_ignored_keys(result.ignored_keys)
         if result.fitted:
@@ -195,6 +198,7 @@ class Coverage(msgspec.Struct):
         self.kinds |= other.kinds
         self.kinds_in_unknown |= other.kinds_in_unknown
         self.kinds_planned |= other.kinds_planned
+        self.only_called |= other.only_called
         self.silent_runs += other.silent_runs
         self.lag_runs += other.lag_runs
         self.snapshot_runs += other.snapshot_runs
@@ -261,6 +265,8 @@ class Coverage(msgspec.Struct):
     def findings(self) -> list[Statement]:
         """Return what was tested, and what a user must know although it has failed no run."""
         statements = [self._tested(), self._effective_faults()]
+        if self.only_called:
+            statements.append(Statement("only called", ", ".join(sorted(self.only_called))))
         for backend, tally in self.listed.items():
             topic = f"{partial_faults.TOPIC} on {backend}" if len(self.runs) > 1 else partial_faults.TOPIC
             statements.append(Statement(topic, tally.words(self.talking_roles or None)))

@@ -8,7 +8,10 @@ from harness.explain.untested import untested
 from harness.fit.fit import RunTarget, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
+from harness.run.target import where_to
+from harness.search.seeds.seed import run_seed
 from harness.subjects.subject import read_subject
+from tests.harness.search.test_swarms import campaign
 
 PROGRAM = """
 import ctypes, json, os, sqlite3
@@ -69,6 +72,12 @@ def test_a_journal_beside_a_native_file_loses_what_is_not_synced(tmp_path, at_ad
 
 def test_a_valid_run_names_the_spared_files(tmp_path):
     assert any("could not reach notes.db" in line for line in untested(verdict_of(tmp_path, SYNC)))
+
+
+def test_a_power_loss_that_spares_a_file_leaves_durability_to_another_backend(tmp_path):
+    verdict_of(tmp_path, SYNC)
+    where = where_to("sim", tmp_path / "subject.toml")
+    assert "notes.db" in run_seed(campaign("opening-power-loss"), 0, where, None).claims_beyond_backend["durability"]
 
 
 def test_a_sweep_names_the_spared_files(tmp_path, capsys):

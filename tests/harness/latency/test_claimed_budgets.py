@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from harness.backends.registry import BACKENDS
 from harness.cli.parser import main
 from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
@@ -137,7 +138,8 @@ def swept(capsys, subject, *options):
     return record["coverage"]["runs"], {row["name"]: row for row in record["claims"]}
 
 
-def test_a_sweep_in_the_simulator_alone_does_not_count_the_budget_as_tested(tmp_path, capsys):
+def test_a_sweep_in_the_simulator_alone_does_not_count_the_budget_as_tested(tmp_path, capsys, monkeypatch):
+    monkeypatch.setitem(BACKENDS, "local", BACKENDS["local"]._replace(setup_obstacle=lambda _: "no namespaces"))
     more = "[latency]\nrate = 10\nbudgets = [{ max_ms = 50, percentile = 50, recovers_within_s = 1 }]"
     runs, claims = swept(capsys, service_file(tmp_path, more=more), "--for", "2s", "--backend", "sim")
     assert [*runs] == ["sim"]

@@ -4,7 +4,7 @@ from functools import cache
 
 from msgspec.structs import replace
 
-from checkers.history import Complete, FaultEvent, History, Invoke, ObjectEntry
+from checkers.history import NOTHING_TO_HIT, Complete, FaultEvent, History, Invoke, ObjectEntry
 from checkers.verdict import Anomaly, CheckResult, Verdict, worst
 from faults.kinds.kill import Kill
 from faults.planned import At, PlannedFault
@@ -42,7 +42,11 @@ def request(action="write", object="r", outcome="ok", error=None, process="c0", 
 
 
 def skipped(fault, reason):
-    return [FaultEvent(fault=fault, stage="lifted", t=1, evidence={"skipped": reason} if reason else {})]
+    return [
+        FaultEvent(
+            fault=fault, stage="lifted", t=1, evidence={"skipped": reason, NOTHING_TO_HIT: reason} if reason else {}
+        )
+    ]
 
 
 def checked(checker, validity="valid", **figures):

@@ -110,7 +110,7 @@ def test_each_word_of_tolerates_is_a_claim_that_the_simulator_can_test(store, wo
 def test_a_single_node_owes_no_test_of_the_words_that_init_writes(store):
     claims = to_test(store('nodes = 1\ntolerates = ["http-errors", "dns"]'))
     assert claims["http-errors"].obstacle
-    assert not any(claim.blocked_by_file for claim in claims.values())
+    assert not any(claim.is_owed for claim in claims.values())
 
 
 def test_the_table_and_the_campaigns_of_the_opening_agree():
@@ -118,12 +118,12 @@ def test_the_table_and_the_campaigns_of_the_opening_agree():
     assert {name for name in bundled() if campaign(name).fit.opening} <= in_table <= set(bundled())
 
 
-def test_a_claim_that_the_backend_cannot_test_is_named_and_one_that_the_file_forbids_is_owed(store):
+def test_a_word_of_tolerates_is_owed_and_an_implied_claim_whose_fault_no_role_gets_is_not(store):
     of_server = to_test(example("etcd", tolerates=("strangers",)))["strangers"]
-    assert "stranger" in of_server.obstacle and not of_server.blocked_by_file
+    assert "stranger" in of_server.obstacle and of_server.is_owed
     forbidden = to_test(store('tolerates = ["lost-disks"]\n[roles.db]\nnodes = 3\nfaults = ["partition"]'))
-    assert forbidden["lost-disks"].blocked_by_file
-    assert forbidden["durability"].obstacle and not forbidden["durability"].blocked_by_file
+    assert forbidden["lost-disks"].is_owed
+    assert forbidden["durability"].obstacle and not forbidden["durability"].is_owed
 
 
 @pytest.mark.parametrize(
@@ -198,7 +198,7 @@ def test_the_simulator_cannot_test_the_durability_of_files_that_native_code_writ
     ledger = ledger_with(*runs, claims=to_test(where), must_test_claims=True)
     conclusion = conclude(ledger)
     [durability] = [row for row in conclusion.claims if row.name == "durability"]
-    assert (conclusion.result, durability.state) == ("passed", "not tested") and "local" in durability.detail
+    assert (conclusion.result, durability.state) == ("unknown", "not tested") and "sqlite3" in durability.detail
 
 
 def test_a_kill_that_waits_for_a_write_of_native_code_is_impossible_and_fails_no_sweep(tmp_path):
@@ -245,7 +245,7 @@ def swept(where, seconds, tmp_path, capsys, *options):
 
 def test_a_sweep_that_ends_before_a_claim_is_unknown_and_names_the_time(store, tmp_path, capsys):
     code, rows = swept(store('tolerates = ["byzantine"]'), "0.001s", tmp_path, capsys)
-    assert code == 2 and rows["byzantine"]["state"] == "not tested" and "--for" in rows["byzantine"]["detail"]
+    assert code == 2 and rows["byzantine"]["state"] == "not tested" and "--for" in rows["byzantine"]["advice"]
 
 
 def test_a_sweep_finds_that_a_store_does_not_tolerate_what_it_claims(store, tmp_path, capsys, without_shrinking):

@@ -147,7 +147,7 @@ def test_the_limit_of_a_rule_holds_for_each_campaign_whatever_the_others_have(na
         ({}, [], "unknown"),
         ({"optional": True}, [], "passed"),
         ({"obstacle": "the backend cannot"}, [], "passed"),
-        ({"obstacle": "no role allows it", "blocked_by_file": True}, [], "unknown"),
+        ({"obstacle": "no role allows it", "is_owed": True}, [], "unknown"),
     ],
 )
 def test_only_a_claim_that_can_be_tested_must_be(claim, tested, result):

@@ -118,11 +118,11 @@ def test_an_obstacle_stands_only_if_each_backend_has_one(first, second, obstacle
     assert whole.claims["kills"] == ExpectedClaim(says="", runs=["short", "long"], obstacle=obstacle)
 
 
-def test_a_claim_stays_blocked_by_the_file_until_some_backend_can_test_it():
-    impossible = ExpectedClaim(says="", obstacle="no such fault")
-    blocked = ExpectedClaim(says="", obstacle="no role allows it", blocked_by_file=True)
-    assert impossible.merged(blocked).blocked_by_file and blocked.merged(impossible).blocked_by_file
-    assert not blocked.merged(ExpectedClaim(says="")).blocked_by_file
+def test_a_claim_is_owed_until_some_backend_can_test_it_or_shows_that_it_does_not_apply():
+    owed = ExpectedClaim(says="", obstacle="no such fault", is_owed=True)
+    assert owed.merged(owed).is_owed
+    assert not owed.merged(ExpectedClaim(says="", obstacle="no role allows it")).is_owed
+    assert not owed.merged(ExpectedClaim(says="")).is_owed
 
 
 def test_a_campaign_has_had_its_turn_unless_only_the_time_has_ended():

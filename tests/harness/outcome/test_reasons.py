@@ -100,6 +100,13 @@ def test_a_search_without_a_reason_passes_and_junit_skips_what_has_not_run(ledge
 
 REFUSED = {"register": {"cas": ActionCount(1, 0)}}
 BROKEN = {"held": 1, "broken": 1, "first_broken": "short seed 1"}
+NATIVE = {"beyond_backend": {"sim": "native files"}}
+
+
+def held_on(*backends):
+    return {"held": len(backends), "backends": {"held": list(backends)}}
+
+
 ROWS = {
     "held": ({}, {"held": 1}, {}, "held", None),
     "broken": ({}, BROKEN, {}, "broken", "failure"),
@@ -122,10 +129,13 @@ ROWS = {
     "its run has an accepted bug": ({}, {}, {"accepted": 1}, "not tested", "error"),
     "it has no run": ({"runs": []}, {}, {}, "not tested", "error"),
     "one of its runs is possible": ({"runs": ["short", "other"]}, {}, {"obstacle": "no links"}, "not tested", "error"),
-    "the file forbids its fault": ({"obstacle": "no role", "blocked_by_file": True}, {}, {}, "not tested", "error"),
-    "none of its runs is possible": ({}, {}, {"obstacle": "no links"}, "not tested", "skipped"),
-    "the backend cannot test it": ({"obstacle": "no disks"}, {}, {}, "not tested", "skipped"),
-    "its fault was impossible": ({}, {"impossible": "native files"}, {}, "not tested", "skipped"),
+    "the file forbids its fault": ({"obstacle": "no role", "is_owed": True}, {}, {}, "not tested", "error"),
+    "none of its runs is possible": ({}, {}, {"obstacle": "no links"}, "not tested", "error"),
+    "its fault has nothing to hit": ({"obstacle": "no role"}, {}, {}, "not tested", "skipped"),
+    "its fault has hit nothing": ({}, {"impossible": "no lookups"}, {}, "not tested", "skipped"),
+    "it needs another backend": ({}, NATIVE, {}, "not tested", "error"),
+    "only that backend has tested it": ({}, NATIVE | held_on("sim"), {}, "not tested", "error"),
+    "another backend has tested it": ({}, NATIVE | held_on("local", "sim"), {}, "held", None),
     "only implied": ({"optional": True}, {}, {}, "not tested", "skipped"),
     "a default": ({"later_runs": ("short",)}, {}, {}, "not tested", "skipped"),
     "a default, left out": ({"later_runs": ("short",)}, {}, left_out("service-may-stop"), "not tested", "skipped"),
@@ -143,9 +153,9 @@ def test_the_row_of_a_claim_follows_from_its_evidence(name, tmp_path):
     assert [row.state for row in conclusion.claims] == [state]
     assert claim_lines(conclusion.claims)[1].startswith(f"  {state}  kills")
     assert junit_of(ledger, tmp_path)[1].get("kills") == mark
-    if mark != "failure":  # the run that has broken a claim is what fails the search
-        assert conclusion.result == ("unknown" if mark == "error" else "passed")
-        assert ("unknown" in result_line(ledger, conclusion)) == (mark == "error")
+    result = {"failure": "failed", "error": "unknown"}.get(mark, "passed")
+    assert conclusion.result == result
+    assert ("unknown" in result_line(ledger, conclusion)) == (mark == "error")
 
 
 def test_a_failure_outweighs_what_is_unknown(tmp_path):

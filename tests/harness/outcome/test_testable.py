@@ -1,4 +1,4 @@
-"""Before a search, a claim is excused only if the backend cannot test it."""
+"""Before a search, each claim gets its short runs, or an obstacle."""
 
 from functools import cache
 
@@ -43,22 +43,16 @@ def test_real_nodes_cannot_test_what_only_the_simulator_sees():
 
 
 @pytest.mark.parametrize(
-    ("word", "kind"),
-    [("byzantine", "twins"), ("byzantine", "alter"), ("rejoins", "member"), ("leaves", "leave")],
+    ("support", "is_owed"), [({"power loss": None}, False), ({"power loss": "no root", "torn write": "no root"}, True)]
 )
-def test_a_word_of_tolerates_is_not_excused_if_the_backend_has_its_fault(word, kind, monkeypatch):
-    where = example("async-set", tolerates=(word,))
-
-    def blocked_with(support):
-        monkeypatch.setattr("harness.outcome.testable.fault_support", {where: support}.get)
-        return [name for name, claim in expected_of(where).items() if claim.blocked_by_file]
-
-    assert blocked_with({kind: None}) == [word]
-    assert blocked_with({kind: "the backend lacks it", "kill": None}) == []
+def test_a_claim_is_owed_if_the_backend_lacks_its_fault(support, is_owed, monkeypatch):
+    where = example("async-set", tolerates=("leaves",))
+    monkeypatch.setattr("harness.outcome.testable.fault_support", {where: support}.get)
+    expected = expected_of(where)
+    assert expected["durability"].is_owed == is_owed and expected["leaves"].is_owed
 
 
-def test_a_run_that_cannot_test_a_type_or_a_budget_still_looks_for_its_bugs(monkeypatch):
-    monkeypatch.setattr("harness.outcome.testable.where_else", lambda *_, **__: "use real nodes")
+def test_a_run_that_cannot_test_a_type_or_a_budget_still_looks_for_its_bugs():
     guarantee = expected_of(example("raft"), "opening-race")["linearizability of register"]
     assert guarantee.obstacle and guarantee.runs == ["opening-race"]
     budgets = expected_of(example("retry-storm"), "opening-budget")["latency budgets"]

@@ -18,7 +18,6 @@ from harness.outcome.ledger import Ledger
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import read_campaign
-from harness.report.claims import shown_claim
 from harness.subjects.claims import TABLE, claims_of
 from harness.subjects.subject import Unclaimed, read_subject
 from harness.support.errors import BadInput
@@ -121,7 +120,6 @@ def test_a_default_claim_has_a_row_that_needs_no_run(cells):
 def test_the_row_says_that_a_claim_is_given_up(cells, word):
     row = rows_of(cells(f'offers = ["members"]\nunclaimed = ["{word}"]'))[word]
     assert (row.state, row.counts) == ("not claimed", False)
-    assert shown_claim(row, [])[:2] == ("not tested", "not claimed")
 
 
 def test_no_bundled_campaign_has_what_is_given_up():
@@ -132,10 +130,10 @@ def test_no_bundled_campaign_has_what_is_given_up():
             found.add(f"{plan.cluster.nodes} nodes")
         return found
 
-    given_up = {"skew", "disk", "failed sync", "leaks", "1 nodes", "leave", "wipe", "restore"}
+    given_up = {"skew", "disk", "failed sync", "leaks", "1 nodes", "leave", "wipe", "restore", "power loss"}
     assert given_up <= used(example("gossip-log"))
     remaining = used(example("gossip-log", unclaimed=get_args(Unclaimed)))
-    assert remaining.isdisjoint(given_up) and {"partition", "power loss", "scenes"} <= remaining
+    assert remaining.isdisjoint(given_up) and {"partition", "kill", "scenes"} <= remaining
 
 
 def test_a_users_campaign_keeps_its_faults(cells):
@@ -172,7 +170,7 @@ def test_a_failure_names_the_key_and_the_key_ends_the_stored_failure(cells, tmp_
     # Which campaign of a timed sweep fails first depends on the machine's speed, so this run stores the failure.
     assert main(["run", "opening-skew", "--seed", "0", *options("")]) == 1
     code, row = swept("")
-    assert (code, row["state"]) == (1, "broken") and 'unclaimed = ["skew"] in subject.toml' in row["detail"]
+    assert (code, row["state"]) == (1, "broken") and 'unclaimed = ["skew"] in subject.toml' in row["advice"]
     code, row = swept('unclaimed = ["skew"]')
     assert code != 1 and row["state"] == "not claimed"
 

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from checkers.history import SubjectEntry
 from harness.nightly.record import Night, Part, ReturnedBug
-from harness.outcome.conclusion import ClaimRow
+from harness.outcome.claim_rows import ClaimRow
 from harness.report.job_summary import markdown
 from harness.report.nights import compare_last
 from harness.report.overview import Overview

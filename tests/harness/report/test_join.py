@@ -124,7 +124,7 @@ def test_a_red_store_beside_a_green_one_is_red_wherever_it_lies_now(knhk, monkey
     code, output = knhk("join ../jobs --junit all.xml")
     assert code == EXIT_INVALID and "result: 1 of 3 runs failed" in output
     assert summary().startswith("## 1 distinct failure in 3 runs")
-    (failure,) = cases("failure")
+    *_, failure = cases("failure")  # the broken claims come before the campaign
     smallest = Path(failure.text.rpartition("repeat it: knhk replay ")[2])
     assert smallest.is_relative_to("store/joined") and (smallest / "plan.json").is_file()
 

@@ -13,7 +13,7 @@ from harness.plan.reading import append_line
 from harness.report.nights import compared
 from harness.report.write import write_report
 from harness.run.records.store import HISTORY, count_run
-from tests.harness.report.test_promises import CERTIFIED, answers, counted, real_run, simulated  # noqa: F401
+from tests.harness.report.test_measurements import CERTIFIED, answers, counted, real_run, simulated  # noqa: F401
 from tests.harness.report.test_report import HOSTILE, text_of
 
 
@@ -75,7 +75,7 @@ def test_missed_ticks_have_the_measured_reason_beside_them(tmp_path):
     cost = CommitCost(signature_ns=45_000, commit_ns={1: 60_000, 64: 224_000})
     night, store = add_night(tmp_path, 1, commit_cost=cost)
     count_run(store, counted({"specification_exceeded_by": 489}, backend="local"))
-    for text in texts(night, store):
+    for text in ("\n".join(night_lines(night, store)), text_of(write_report(store))):
         assert "180 ticks: 60 times the budget" in text and "64 operations, each takes 14 ticks" in text
 
 
@@ -89,5 +89,5 @@ def test_the_cost_of_each_batch_is_measured():
     [(23, "proven: 23. The other 15 showed no fork"), (0, "None was seen to fork"), (38, "was proven: 38.")],
 )
 def test_byzantine_nodes_without_a_fork_have_not_got_away(proven, words):
-    answer = answers(counted(CERTIFIED | {"byzantine_nodes": 38, "nodes_proven": proven}))["Quorum"].answer
+    answer = answers(counted(CERTIFIED | {"byzantine_nodes": 38, "nodes_proven": proven}))["Quorum"].summary
     assert words in answer and "of 38" not in answer

@@ -56,7 +56,7 @@ def test_the_opening_finds_a_retry_without_a_key(checkout, without_shrinking, ke
 @pytest.mark.parametrize("chosen", [(PARTITION, RESETS_RUN), (PARTITION,)])
 def test_a_partition_alone_does_not_hold_the_claim(checkout, chosen):
     row = row_after(checkout("keyed = false"), PARTITION, chosen=chosen)
-    assert (row.state, row.counts, RESETS_RUN in row.detail) == ("not tested", True, True)
+    assert (row.state, row.counts, RESETS_RUN in row.evidence) == ("not tested", True, True)
 
 
 @pytest.mark.parametrize(

@@ -95,7 +95,7 @@ def test_all_final_reads_fail_although_a_read_after_the_heal_succeeded(tmp_path,
 @pytest.fixture
 def busy(monkeypatch):
     """The machine of each run is full all the time.  A test may change what its events say."""
-    data, append = {"own": False, "held_up": False}, Recorder.append
+    data, append = {"own": False}, Recorder.append
     told_until = [0]
 
     def appending(recorder, event):
@@ -114,12 +114,23 @@ SLOWLY = "await asyncio.sleep(0.3 * (self.now > 2))"
 LACKS_THE_LAST = "self.node.number != 2 or written_at < 1 or writer == 2"
 
 
+REFUSES = "if self.now > 2: raise Refused('starting up')"
+FALLS_BEHIND = "self.node.number != 2 or written_at < self.now / 60 or writer == 2"
+
+
 @pytest.mark.parametrize(
     ("sees", "read", "checker"),
-    [(LACKS_THE_LAST, "pass", "durability"), (NODE_2_STOPS, "pass", "recovery"), ("True", GONE, "recovery")],
-    ids=["apart", "behind new writes", "errors"],
+    [
+        (LACKS_THE_LAST, "pass", "durability"),
+        (LACKS_THE_LAST, SLOWLY, "durability"),
+        (FALLS_BEHIND, "pass", "durability"),
+        (NODE_2_STOPS, SLOWLY, "recovery"),
+        ("True", GONE, "recovery"),
+        ("True", REFUSES, "recovery"),
+    ],
+    ids=["apart", "slow answers", "too slow to catch up", "behind new writes", "errors", "refusals"],
 )
-def test_load_does_not_excuse_prompt_answers_that_never_change(tmp_path, busy, sees, read, checker):
+def test_on_a_busy_machine_nodes_that_answer_are_judged_after_more_time(tmp_path, busy, sees, read, checker):
     outcome = run(tmp_path, sees, read=read)
     assert anomalies(outcome.verdict, checker)
     assert retry_reason(outcome) is None and not needs_retry_alone(outcome)
@@ -127,23 +138,20 @@ def test_load_does_not_excuse_prompt_answers_that_never_change(tmp_path, busy, s
 
 @pytest.mark.parametrize(
     ("sees", "read"),
-    [
-        (LACKS_THE_LAST, SLOWLY),
-        (NODE_2_STOPS, SLOWLY),
-        ("self.node.number != 2 or written_at < self.now / 30 or writer == 2", "pass"),
-        ("True", "if self.now > 2: raise ConnectionRefusedError"),
-        ("True", "await asyncio.sleep(60 * (self.now > 2))"),
-    ],
-    ids=["slow answers", "slow answers after new writes", "catching up", "no server yet", "time-outs"],
+    [(f"{LACKS_THE_LAST} or self.now > 27", "pass"), ("True", "if 2 < self.now < 27: raise Refused('starting up')")],
+    ids=["catches up", "starts"],
 )
-def test_load_may_explain_nodes_that_are_slow(tmp_path, busy, sees, read):
-    verdict = run(tmp_path, sees, read=read, reads=0).verdict if sees != "True" else run(tmp_path, read=read).verdict
+def test_on_a_busy_machine_nodes_have_three_deadlines(tmp_path, busy, sees, read):
+    verdict = run(tmp_path, sees, read=read, reads=0.1).verdict
+    assert verdict.validity == "valid" and "2 more deadlines" in str(verdict.notes)
+
+
+@pytest.mark.parametrize(
+    "read", ["if self.now > 2: raise ConnectionRefusedError", "await asyncio.sleep(60 * (self.now > 2))"]
+)
+def test_load_may_explain_nodes_that_do_not_answer(tmp_path, busy, read):
+    verdict = run(tmp_path, read=read).verdict
     assert verdict.validity == "unknown" and "no idle CPU" in str(verdict.results)
-
-
-def test_load_may_explain_the_refusals_of_a_server_that_waits_for_a_processor(tmp_path, busy):
-    busy["held_up"] = True
-    assert run(tmp_path, read="if self.now > 2: raise Refused('starting up')").verdict.validity == "unknown"
 
 
 def test_the_runs_own_load_does_not_excuse_that_no_final_read_succeeds(tmp_path, busy):
@@ -151,12 +159,7 @@ def test_the_runs_own_load_does_not_excuse_that_no_final_read_succeeds(tmp_path,
     assert anomalies(run(tmp_path, read="await asyncio.sleep(60 * (self.now > 2))").verdict)
 
 
-def test_with_a_long_deadline_stuck_nodes_need_no_longer_wait_on_a_busy_machine(tmp_path, busy):
-    outcome = run(tmp_path, read=GONE, toml="deadline_s = 50")
-    assert outcome.verdict.validity == "invalid" and seconds_after_the_heal(outcome) < 55
-
-
-def test_prompt_answers_for_one_deadline_are_too_few(tmp_path):
+def test_answers_for_one_deadline_are_too_few(tmp_path):
     outcome = run(tmp_path, NODE_2_STOPS)
     end = outcome.evidence.end
     full = NodeEvent(node=0, name="starved", monotonic=end, wall=0, t=end, data={"for_ns": end})

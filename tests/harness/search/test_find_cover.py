@@ -1,4 +1,4 @@
-"""`keep --accept` covers the other ways in which the same bug shows, and no second bug."""
+"""`keep --accept` covers the anomalies of the accepted run under each fault that shows them, and no second bug."""
 
 import shutil
 import subprocess
@@ -60,9 +60,9 @@ def cover_of(tmp_path, monkeypatch):
     return accept
 
 
-def test_a_lost_write_of_a_set_covers_that_of_a_counter(cover_of):
-    symptoms = cover_of("gossip-log", "hasty.toml").symptoms
-    assert {"durability/lost-write", "counter/out-of-bounds"} <= {symptom.anomaly for symptom in symptoms}
+def test_a_lost_write_of_a_set_does_not_cover_that_of_a_counter(cover_of):
+    anomalies = {symptom.anomaly for symptom in cover_of("gossip-log", "hasty.toml").symptoms}
+    assert ("durability/lost-write" in anomalies) != ("counter/out-of-bounds" in anomalies)
 
 
 def test_a_fault_that_needs_more_steps_than_the_smallest_schedule_has_is_covered(cover_of):

@@ -188,7 +188,7 @@ def test_a_red_sweep_explains_its_failure_and_not_an_unknown_run(project, withou
     for order in (["idle.toml", "kill.toml"], ["kill.toml", "idle.toml"]):
         assert project.knhk("sweep", *order, *options, "--jobs", "2", "--junit", "junit.xml") == EXIT_INVALID
         assert "unknown" in project.output and "store/kill/" in project.output.split("repeat it: ")[-1]
-        (failure,) = ElementTree.parse("junit.xml").iter("failure")
+        (failure,) = ElementTree.parse("junit.xml").findall(".//testcase[@classname='sets.campaigns']/failure")
         assert "acknowledged" in failure.get("message") and "kill node 0" in failure.text
 
 

@@ -75,7 +75,7 @@ def test_each_campaign_goes_on_after_its_own_seeds(tmp_path):
 @pytest.mark.parametrize("keep_all", [True, False])
 def test_the_run_that_comes_first_in_real_time_is_kept_like_the_others(tmp_path, keep_all):
     first, other = ((parse_campaign(TINY.replace("tiny", name), source=name), SIMULATOR) for name in ("first", "other"))
-    timed_sweep.sweep_for(0.001, SweepOptions([other], real_time_campaigns=[first]), store=tmp_path, keep_all=keep_all)
+    timed_sweep.sweep_for(0.001, SweepOptions([other], one_run_first=[first]), store=tmp_path, keep_all=keep_all)
     assert (tmp_path / "first/latest" / HISTORY).exists() == keep_all
 
 

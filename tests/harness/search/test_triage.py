@@ -109,6 +109,7 @@ def test_only_two_finished_shrinks_show_that_failures_are_one(sweep, first, seco
 @pytest.mark.parametrize("is_shrunk", [False, True])
 def test_no_claim_holds_about_the_faults_of_a_failure_without_a_smallest_schedule(sweep, monkeypatch, is_shrunk):
     ledger = sweep.triage.totals.ledger
+    ledger.must_test_claims = True
     for name in ("skew", "leaves"):
         ledger.expect_claims({name: ExpectedClaim(says="")})
         ledger.evidence_for(name).held = 4

@@ -5,7 +5,7 @@ import pytest
 from faults.kinds import kind_of
 from harness.fit.fit import RunTarget, plan_for
 from harness.fit.runnable.obstacles import plan_obstacles
-from harness.outcome.attacks import STRATEGY, WRONG_KEY, describe_attacks
+from harness.outcome.attacks import STRATEGY, WRONG_KEY, describe_attacks, has_attack_on_signatures
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
@@ -126,13 +126,13 @@ def test_the_acceptance_test_has_the_claims_of_the_subject(subject_with, keys, b
 
 
 @pytest.mark.parametrize(
-    ("attacks", "words"),
+    ("attacks", "words", "has_signatures"),
     [
-        (["twins"], "twins only; signatures not tested"),
-        (["equivocation", "twins"], "equivocation, twins only; signatures not tested"),
-        ([WRONG_KEY, "twins"], "a wrong key, twins"),
-        ([STRATEGY + "forge", STRATEGY + "silent"], "2 of the mesh's strategies"),
+        (["twins"], "twins", False),
+        (["equivocation", "twins"], "equivocation, twins", False),
+        ([WRONG_KEY, "twins"], "a wrong key, twins", True),
+        ([STRATEGY + "forge", STRATEGY + "silent"], "2 of the mesh's strategies", True),
     ],
 )
-def test_the_row_of_the_byzantine_claim_says_what_was_tried(attacks, words):
-    assert describe_attacks(attacks) == words
+def test_the_row_of_the_byzantine_claim_says_what_was_tried(attacks, words, has_signatures):
+    assert (describe_attacks(attacks), has_attack_on_signatures(attacks)) == (words, has_signatures)

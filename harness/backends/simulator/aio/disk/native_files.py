@@ -4,8 +4,8 @@ A power loss spares such a file, and keeps all names, because native code also s
 files lose their unsynced writes.  A real disk can end up so, since a kernel may write back any file at any time.  So a
 failure after such a power loss is a bug of the program.
 
-A valid run shows less.  It is evidence for durability only if the serving program has changed other files, and no
-native one.  Otherwise its data may lie in a file that the power loss has spared.
+A valid run shows less.  Its power loss counts only if the serving program has changed other files, and no native one.
+Even then its data may lie in a spared file, so a sweep tests durability on real nodes.
 """
 
 from __future__ import annotations

@@ -1,22 +1,21 @@
-"""The fourth promise of a nightly run: the laws of the CRDTs, with the examples that each law has had."""
+"""Counts the examples that each law of the CRDTs has had, for the report of a nightly run."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from harness.nightly.crdt_laws import CRDT_LAWS, crdt_answer
+from harness.nightly.night_ledger import CRDT_LAWS
 from harness.nightly.record import Night, Properties, examples_in
-from harness.report.promises import Promise, Row
+from harness.report.measurements import Measurement, Row
 
 COLUMNS = ["properties", "examples tonight", "fewest tonight", "fewest in all nightly runs"]
 
 
-def crdt_promise(nights: Sequence[Night]) -> Promise:
+def law_examples(nights: Sequence[Night]) -> Measurement:
     """The last of `nights` is tonight."""
     tonight = nights[-1]
-    status, answer = crdt_answer(tonight)
     rows = _rows(tonight.properties or Properties(), examples_in(nights))
-    return Promise(CRDT_LAWS, status, answer, COLUMNS, rows, rows_are="law")
+    return Measurement(CRDT_LAWS, "", COLUMNS, rows, rows_are="law")
 
 
 def _rows(properties: Properties, in_all_nights: Mapping[str, int]) -> list[Row]:

@@ -1,4 +1,4 @@
-"""The page of a nightly run answers the promises, and no answer is better than its evidence."""
+"""The page of a nightly run shows what the runs have measured."""
 
 import json
 from collections import Counter
@@ -6,13 +6,12 @@ from collections import Counter
 import msgspec
 import pytest
 
-from checkers.verdict import Anomaly, CheckResult, Verdict
+from checkers.verdict import Verdict
 from harness.cli.parser import main
 from harness.explain.summary import summary_lines
-from harness.plan.campaign import Expect
 from harness.plan.plan import encode_plan
+from harness.report.measurements import counted_sample, measurements, stored_sample
 from harness.report.nights import TRENDS_SHOWN
-from harness.report.promises import counted_sample, promises, stored_sample
 from harness.report.run_page import run_page
 from harness.report.stored import read_run
 from harness.report.ticks import NINES_STEP, percentile_curve
@@ -34,12 +33,12 @@ def counted(figures, *, campaign="c", backend="sim", transport="", **more):
 
 def answers(*runs, stored=()):
     samples = [*map(counted_sample, runs), *(stored_sample(run, "run.html") for run in stored)]
-    return {promise.name: promise for promise in promises(samples)}
+    return {measurement.name: measurement for measurement in measurements(samples)}
 
 
 @pytest.fixture(scope="module")
 def simulated(tmp_path_factory):
-    store = tmp_path_factory.mktemp("promises")
+    store = tmp_path_factory.mktemp("measurements")
     assert main(["run", "baseline", "--store", str(store)]) == 0
     return read_run((store / "baseline" / "latest").resolve())
 
@@ -70,71 +69,26 @@ def nightly_store(tmp_path, figures=None):
 def test_convergence_names_the_run_that_came_closest_to_its_own_deadline():
     slow = counted({"converged_after_ms": 900, "deadline_ms": 9000}, campaign="slow")
     close = counted({"converged_after_ms": 400, "deadline_ms": 500}, campaign="close")
-    promise = answers(slow, close)["Convergence"]
-    assert promise.status == "kept" and "close on sim" in promise.answer and "400 ms" in promise.answer
-    assert [(row.setting, row.cells[-1]) for row in promise.rows] == [("close on sim", "80 %"), ("slow on sim", "10 %")]
+    measured = answers(slow, close)["Convergence"]
+    assert "close on sim" in measured.summary and "400 ms" in measured.summary
+    assert [(row.setting, row.cells[-1]) for row in measured.rows] == [
+        ("close on sim", "80 %"),
+        ("slow on sim", "10 %"),
+    ]
 
 
 def test_quorum_adds_up_the_certificates_and_proofs_of_counted_runs():
     attacked = counted(CERTIFIED | {"byzantine_nodes": 2, "nodes_proven": 1}, campaign="swarm")
-    promise = answers(counted(CERTIFIED), attacked, attacked, counted({}))["Quorum"]
-    assert promise.status == "kept" and "checked: 120." in promise.answer and "2 of them" in promise.answer
-    assert promise.rows[0].cells == ["2", "76", "18", "80", "4", "2"]
+    measured = answers(counted(CERTIFIED), attacked, attacked, counted({}))["Quorum"]
+    assert "checked: 120," in measured.summary and "2 of them" in measured.summary
+    assert measured.rows[0].cells == ["2", "76", "18", "80", "4", "2"]
 
 
 @pytest.mark.parametrize(
-    ("run", "name", "why"),
-    [
-        (counted({}), "Convergence", "no run compared"),
-        (counted({"converged_after_ms": 9}, transport=None, fingerprint="late"), "Convergence", "no run compared"),
-        (counted({}), "Quorum", "no run had a roster"),
-        (counted({"byzantine_nodes": 1, "nodes_proven": 1}), "Quorum", "no run had a roster"),
-        (counted({"certificates": 0}), "Quorum", "certified no write"),
-        (counted({}, transport=None), "Quorum", "an earlier version"),
-        (counted({}), "Ticks", "only real nodes"),
-        (counted({}, backend="local"), "Ticks", "no run on real nodes"),
-    ],
+    "run", [counted({}), counted({"converged_after_ms": 9}, transport=None, fingerprint="late")], ids=["none", "failed"]
 )
-def test_a_promise_without_evidence_is_not_tested_and_says_why(run, name, why):
-    promise = answers(run)[name]
-    assert promise.status == "not tested" and promise.answer.startswith("not tested") and why in promise.answer
-
-
-def test_an_old_verdict_without_the_number_of_byzantine_nodes_is_not_taken_for_one_without_any(simulated):
-    results = [
-        CheckResult("quorum", "valid", figures=CERTIFIED),
-        CheckResult("accountability", "valid", figures={"proven": 3}),
-    ]
-    promise = answers(stored=[simulated._replace(verdict=Verdict("valid", results))])["Quorum"]
-    assert promise.status == "kept" and "earlier version" in promise.answer and "Byzantine" not in promise.answer
-
-
-@pytest.mark.parametrize(("factor", "status"), [(0.9, "kept"), (436.0, "partly")])
-def test_ticks_are_kept_only_within_the_specification(factor, status):
-    assert answers(counted({"specification_exceeded_by": factor}, backend="local"))["Ticks"].status == status
-
-
-@pytest.mark.parametrize(
-    ("validity", "expect", "status"),
-    [
-        ("invalid", Expect(), "broken"),
-        ("unknown", Expect(), "unknown"),
-        ("invalid", Expect(validity="invalid", anomalies=("bad-certificate",)), "kept"),
-    ],
-)
-def test_one_run_that_is_not_as_expected_outweighs_all_valid_ones(simulated, validity, expect, status):
-    anomalies = [Anomaly("bad-certificate", "", [], {})] if validity == "invalid" else []
-    verdict = Verdict(validity, [CheckResult("quorum", validity, anomalies, figures=CERTIFIED)])
-    run = simulated._replace(verdict=verdict, plan=msgspec.structs.replace(simulated.plan, expect=expect))
-    found = answers(*[counted(CERTIFIED | {"converged_after_ms": 1})] * 10, stored=[run])
-    assert (found["Quorum"].status, found["Convergence"].status) == (status, "kept")
-    assert found["Quorum"].rows[0].cells[3] == "400"
-
-
-def test_a_failed_run_that_is_only_counted_breaks_its_promises_too():
-    alike = counted({}, fingerprint="lost-write", unmet={"durability": "lost-write", "convergence": "diverged"})
-    found = answers(counted(CERTIFIED | {"converged_after_ms": 1}), alike)
-    assert (found["Convergence"].answer, found["Quorum"].status) == ("broken: diverged in c on sim.", "kept")
+def test_a_run_without_valid_figures_gives_no_measurement(run):
+    assert not any(measurement.rows or measurement.summary for measurement in answers(run).values())
 
 
 def test_the_curve_has_the_percentiles_that_its_samples_support():
@@ -142,26 +96,24 @@ def test_the_curve_has_the_percentiles_that_its_samples_support():
     assert [curve[round(nines / NINES_STEP)] for nines in (0, 1, 2)] == [1, 900, 990] and curve[-1] == 999
 
 
-def test_the_page_and_the_summary_answer_the_promises_with_a_plot_for_each_transport(simulated, tmp_path):
+def test_the_page_has_the_measurements_with_a_plot_for_each_transport(simulated, tmp_path):
     store = nightly_store(tmp_path)
     for transport in ("tcp", "quic"):
         real_run(simulated, store, transport=transport)
     count_run(store, counted(CERTIFIED | {"converged_after_ms": 5, "deadline_ms": 50}, campaign=HOSTILE))
     index = write_report(store)
     text = text_of(index)
-    assert text.index("Promises") < text.index("What ran") and HOSTILE in text
+    assert text.index("Measurements") < text.index("What ran") and HOSTILE in text
     assert "baseline on local over TCP" in text and "baseline on local over QUIC" in text
     assert index.read_text().count("Ticks of merge by percentile") == 2
-    lines = [line for line in index.with_name("summary.md").read_text().splitlines() if line.startswith("- ")]
-    assert [line.partition(":")[0] for line in lines] == ["- ✓ Convergence", "- ✓ Quorum", "- ◐ Ticks", "- – CRDT laws"]
-    assert "436 times" in lines[2] and "<script>" not in lines[0]
+    assert not any(word in text for word in ("kept", "Kept", "not tested", "budgets held"))  # only claims judge
 
 
-def test_a_subject_without_roster_and_ticks_gets_one_line_for_each_and_many_trends_are_folded(tmp_path):
+def test_a_subject_without_roster_and_ticks_has_no_such_figures_and_many_trends_are_folded(tmp_path):
     store = nightly_store(tmp_path, {f"figure {number}": 1 for number in range(TRENDS_SHOWN + 2)})
     count_run(store, counted({"converged_after_ms": 5, "deadline_ms": 0}, backend="local"))
     text = text_of(write_report(store))
-    assert (text.count("Quorum"), text.count("Ticks"), text.count("not tested")) == (1, 1, 3)
+    assert (text.count("Quorum"), text.count("Ticks"), text.count("Convergence")) == (0, 0, 1)
     assert "2 more trends" in text
 
 

@@ -1,23 +1,12 @@
-"""Answers whether the runs of a nightly run kept three promises: convergence, quorum safety and tick budgets.
+"""Sums up what the runs of a nightly run have measured: times of convergence, quorums and ticks.
 
-The evidence for a promise is the figures of its checkers' valid results, and the evidence against it is their other
-results.  Stored runs and counted ones give both (`harness.run.records.figures`).
-
-    broken      one of its checkers found an anomaly that the campaign does not expect
-    unknown     one of its checkers could not decide a run
-    not tested  no run gave evidence
-    partly      ticks only: the campaigns' budgets held, but the specification's did not
-    kept        otherwise
-
-The first that applies is the answer, so a thousand valid runs do not hide one that is not.
-
-The fourth promise rests on property tests, and `crdt_promise` answers it.
+The figures are those of valid results, from stored runs and from counted ones (`harness.run.records.figures`).  They
+judge nothing: only `harness.outcome.claim_rows` says whether a claim has held.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from itertools import product
 from typing import NamedTuple
 
 import msgspec
@@ -25,17 +14,13 @@ import msgspec
 from checkers.words import counted, duration
 from harness.backends.registry import has_virtual_time
 from harness.dev.bench.ticks import CommitCost
-from harness.explain.ticks_table import times
 from harness.nightly.night_facts import why_ticks_are_missed
-from harness.nightly.record import Status as Status
 from harness.nightly.trends import Setting
 from harness.report.stored import StoredRun
-from harness.run.records.figures import UNKNOWN, main_figures, transport_of, unmet_checks
+from harness.run.records.figures import main_figures, transport_of
 from harness.run.records.store import Counted
 
-STATUS_SIGNS: dict[Status, str] = {"broken": "✗", "unknown": "?", "not tested": "–", "partly": "◐", "kept": "✓"}
 CONVERGENCE, QUORUM, TICKS = "Convergence", "Quorum", "Ticks"
-CHECKERS = {CONVERGENCE: ("convergence",), QUORUM: ("quorum", "accountability", "read_only"), TICKS: ("ticks",)}
 AFTER, DEADLINE, FACTOR = "converged_after_ms", "deadline_ms", "specification_exceeded_by"
 USED = "budget_used"
 READ_ONLY = (
@@ -57,14 +42,11 @@ QUORUM_COLUMNS = {
 
 
 class Sample(NamedTuple):
-    """What one run says about the promises.  `page` is empty if the run was only counted."""
+    """The figures of one run.  `page` is empty if the run was only counted."""
 
     setting: Setting
     figures: dict[str, float]
-    unmet: dict[str, str]
     page: str = ""
-    is_old: bool = False
-    """Whether an earlier release made the run, and did not record all figures of the quorum."""
 
 
 class Row(msgspec.Struct, frozen=True):
@@ -75,68 +57,38 @@ class Row(msgspec.Struct, frozen=True):
     cells: list[str]
 
 
-class Promise(msgspec.Struct, frozen=True):
-    """`answer` is one line.  `columns` name the cells of the rows, and the most telling rows come first."""
+class Measurement(msgspec.Struct, frozen=True):
+    """One table of figures.  `columns` name the cells of the rows, and the most telling rows come first."""
 
     name: str
-    status: Status
-    answer: str
-    columns: list[str]
-    rows: list[Row]
+    summary: str = ""
+    columns: list[str] = []
+    rows: list[Row] = []
     rows_are: str = "campaign"
     meaning: str = ""
-    """What the promise demands, if that depends on the subject."""
+    """What the figures mean, if that depends on the subject."""
 
 
 def stored_sample(run: StoredRun, page: str) -> Sample:
-    results = run.verdict.results
-    return Sample(
-        Setting(run.plan.campaign, run.backend, transport_of(run.plan, run.backend, run.subject)),
-        main_figures(run.verdict),
-        unmet_checks(run.verdict, run.plan.expect),
-        page,
-        is_old=any("proven" in result.figures and "nodes_proven" not in result.figures for result in results),
-    )
+    setting = Setting(run.plan.campaign, run.backend, transport_of(run.plan, run.backend, run.subject))
+    return Sample(setting, main_figures(run.verdict), page)
 
 
 def counted_sample(run: Counted) -> Sample:
-    is_old = run.transport is None
-    # Earlier releases also kept the figures of invalid results, so those of a failed run prove nothing.
-    figures = {} if is_old and run.fingerprint else run.figures
-    return Sample(Setting(run.campaign, run.backend, run.transport or ""), figures, run.unmet, is_old=is_old)
+    # Earlier releases also kept the figures of invalid results, and recorded no transport.
+    figures = {} if run.transport is None and run.fingerprint else run.figures
+    return Sample(Setting(run.campaign, run.backend, run.transport or ""), figures)
 
 
-def promises(samples: Sequence[Sample], cost: CommitCost | None = None) -> list[Promise]:
+def measurements(samples: Sequence[Sample], cost: CommitCost | None = None) -> list[Measurement]:
     """`cost` is what the nightly run has measured of the reference mesh."""
-    answers = [_convergence(samples), _quorum(samples), _ticks(samples, cost)]
-    return [_overruled(answer, samples) for answer in answers]
+    return [_convergence(samples), _quorum(samples), _ticks(samples, cost)]
 
 
-def _overruled(promise: Promise, samples: Sequence[Sample]) -> Promise:
-    """Let the runs that broke a promise, or left it undecided, come before the evidence for it."""
-    anomalies, undecided = [], []
-    for sample, checker in product(samples, CHECKERS[promise.name]):
-        if sample.unmet.get(checker) == UNKNOWN:
-            undecided.append(str(sample.setting))
-        elif checker in sample.unmet:
-            anomalies.append(f"{sample.unmet[checker]} in {sample.setting}")
-    if anomalies:
-        return msgspec.structs.replace(promise, status="broken", answer=f"broken: {_first_of(anomalies)}.")
-    if undecided:
-        others = f" Otherwise {promise.answer}" if promise.status != "not tested" else ""
-        return msgspec.structs.replace(promise, status="unknown", answer=f"unknown in {_first_of(undecided)}.{others}")
-    return promise
-
-
-def _first_of(texts: Iterable[str]) -> str:
-    first, *others = dict.fromkeys(texts)
-    return f"{first}, and {len(others)} more" if others else first
-
-
-def _convergence(samples: Sequence[Sample]) -> Promise:
+def _convergence(samples: Sequence[Sample]) -> Measurement:
     runs = [sample for sample in samples if AFTER in sample.figures]
     if not runs:
-        return Promise(CONVERGENCE, "not tested", "not tested: no run compared the nodes after a heal.", [], [])
+        return Measurement(CONVERGENCE)
     worst = max(runs, key=_lateness)
     after = _ms(worst.figures[AFTER])
     if deadline := worst.figures.get(DEADLINE):
@@ -153,7 +105,7 @@ def _convergence(samples: Sequence[Sample]) -> Promise:
 
     columns = ["runs", "median after the heal", "worst run", "its deadline", "used"]
     rows = _rows(runs, cells, weight=lambda alike: max(map(_lateness, alike)).share)
-    return Promise(CONVERGENCE, "kept", f"kept in {counted(len(runs), 'run')}. {slowest}.", columns, rows)
+    return Measurement(CONVERGENCE, f"{slowest}.", columns, rows)
 
 
 class _Lateness(NamedTuple):
@@ -172,7 +124,7 @@ def _ms(milliseconds: float) -> str:
     return duration(milliseconds / 1000)
 
 
-def _quorum(samples: Sequence[Sample]) -> Promise:
+def _quorum(samples: Sequence[Sample]) -> Measurement:
     certified = [sample for sample in samples if sample.figures.get("certificates")]
     if not certified and any("writes_without_quorum" in sample.figures for sample in samples):
         return _read_only(samples)
@@ -185,19 +137,14 @@ def _quorum(samples: Sequence[Sample]) -> Promise:
     )
     columns = ["runs", *QUORUM_COLUMNS.values()]
     if not certified:
-        return Promise(QUORUM, "not tested", f"not tested: {_why_no_certificate(samples)}.{proven}", columns, rows)
-    in_runs = f"in {counted(len(certified), 'run')} with certificates"
-    if any(sample.is_old for sample in samples):
-        answer = f"kept {in_runs}. An earlier version did not record all certificates and proofs."
-        return Promise(QUORUM, "kept", answer, [], [])
+        return Measurement(QUORUM, proven.strip(), columns, rows)
     attacked = sum(bool(sample.figures.get("byzantine_nodes")) for sample in certified)
-    checked = f"Certificates checked: {_total(certified, 'certificates'):,}."
-    answer = f"kept {in_runs}, {attacked or 'none'} of them with Byzantine voters. {checked}{proven}"
-    return Promise(QUORUM, "kept", answer, columns, rows)
+    checked = f"Certificates checked: {_total(certified, 'certificates'):,}, in {counted(len(certified), 'run')}"
+    return Measurement(QUORUM, f"{checked}, {attacked or 'none'} of them with Byzantine voters.{proven}", columns, rows)
 
 
-def _read_only(samples: Sequence[Sample]) -> Promise:
-    """Answer for a subject whose quorum is judged by its clients' results."""
+def _read_only(samples: Sequence[Sample]) -> Measurement:
+    """Return the figures of a subject whose quorum is judged by its clients' results."""
     runs = [sample for sample in samples if any(sample.figures.get(name) for name in SIDES_COLUMNS)]
 
     def longest(alike: Iterable[Sample], figure: str) -> str:
@@ -213,16 +160,11 @@ def _read_only(samples: Sequence[Sample]) -> Promise:
     columns = ["runs", *SIDES_COLUMNS.values(), *SIDES_TIMES.values()]
     rows = _rows(runs, cells, weight=lambda alike: _total(alike, "writes_without_quorum"))
     without, with_one = (_total(runs, name) for name in SIDES_COLUMNS)
-    if not without or not with_one:
-        side = "with" if without else "without"
-        return Promise(
-            QUORUM, "not tested", f"not tested: no write met a side {side} a quorum.", columns, rows, meaning=READ_ONLY
-        )
-    answer = (
-        f"kept in {counted(len(runs), 'run')}. Sides without a quorum took none of {counted(without, 'write')}, "
+    summary = (
+        f"Sides without a quorum took none of {counted(without, 'write')}, "
         f"and sides with one served {with_one:,} under faults."
     )
-    return Promise(QUORUM, "kept", answer, columns, rows, meaning=READ_ONLY)
+    return Measurement(QUORUM, summary, columns, rows, meaning=READ_ONLY)
 
 
 def _proofs(byzantine: int, proven: int) -> str:
@@ -238,26 +180,14 @@ def _proofs(byzantine: int, proven: int) -> str:
     return f"{forked} The other {byzantine - proven:,} showed no fork, so there was nothing to prove."
 
 
-def _why_no_certificate(samples: Sequence[Sample]) -> str:
-    if any(sample.is_old for sample in samples):
-        return "an earlier version counted these runs, without their certificates"
-    if any("certificates" in sample.figures for sample in samples):
-        return "the runs with a roster of voters certified no write"
-    return "no run had a roster of voters who sign certificates, or a subject with [quorum] in its file"
-
-
 def _total(samples: Iterable[Sample], figure: str) -> int:
     return round(sum(sample.figures.get(figure, 0) for sample in samples))
 
 
-def _ticks(samples: Sequence[Sample], cost: CommitCost | None) -> Promise:
+def _ticks(samples: Sequence[Sample], cost: CommitCost | None) -> Measurement:
     runs = [sample for sample in samples if FACTOR in sample.figures]
     if not runs:
-        if all(has_virtual_time(sample.setting.backend) for sample in samples):
-            why = "only real nodes can measure the time of their own work, and none ran"
-        else:
-            why = "no run on real nodes reported the time of the nodes' own work"
-        return Promise(TICKS, "not tested", f"not tested: {why}.", [], [])
+        return Measurement(TICKS)
 
     def factor(alike: list[Sample]) -> float:
         return max(sample.figures[FACTOR] for sample in alike)
@@ -273,15 +203,8 @@ def _ticks(samples: Sequence[Sample], cost: CommitCost | None) -> Promise:
     if has_claimed_budgets:
         columns.append("most of a budget used")
     rows = _rows(runs, cells, weight=factor)
-    in_runs = f"in {counted(len(runs), 'run')}"
-    if factor(runs) <= 1:
-        return Promise(TICKS, "kept", f"kept {in_runs}.", columns, rows)
-    sentences = [f"the specification is missed: a phase takes up to {times(factor(runs))} its ticks."]
-    if cost is not None:
-        sentences.append(why_ticks_are_missed(cost))
-    held = "The budgets in the subject file" if has_claimed_budgets else "The campaigns' budgets"
-    sentences.append(f"{held} held {in_runs}.")
-    return Promise(TICKS, "partly", " ".join(sentences), columns, rows)
+    summary = why_ticks_are_missed(cost) if cost is not None and factor(runs) > 1 else ""
+    return Measurement(TICKS, summary, columns, rows)
 
 
 def _rows(
