@@ -177,3 +177,8 @@ def test_only_the_counters_in_objects_are_judged():
 def test_a_single_possible_value_is_no_range():
     found = the_anomaly(run(counted, (1, 1, 1)).judge("counter"), "out-of-bounds")
     assert found.message == "c: node 0 ends with 1, but must have 6: 5 too low"
+
+
+@pytest.mark.parametrize(("final", "direction"), [(1, "too low"), (7, "too high")])
+def test_a_wrong_value_has_its_direction(final, direction):
+    assert the_anomaly(run(counted, (final,) * 3).judge("counter"), "out-of-bounds").data["direction"] == direction

@@ -1,5 +1,6 @@
 """`keep --accept` covers the anomalies of the accepted run under each fault that shows them, and no second bug."""
 
+import json
 import shutil
 import subprocess
 import sys
@@ -32,6 +33,17 @@ def test_a_bug_without_faults_does_not_cover_one_that_needs_a_restart(project):
     assert project.knhk("keep", "--accept", "Later.") == EXIT_VALID
     assert [symptom.anomaly for symptom in the_cover().symptoms] == ["set_full/duplicate"]
     assert project.knhk("sweep", "power", "--seeds", "1") == EXIT_INVALID
+
+
+def test_a_stored_cover_counts_only_for_the_anomalies_of_its_own_schedule(project):
+    """Version 0.8.0 has also stored the anomalies of other runs."""
+    file = project.keep("kill", "twice", options=["--accept", "Later."])
+    entry = json.loads(file.read_text())
+    entry["covers"]["symptoms"] += [{"anomaly": "durability/lost-write"}, {"anomaly": "set_full/lost"}]
+    file.write_text(json.dumps(entry))
+    assert project.sweep() == EXIT_VALID and "lost-write" not in project.output
+    project.build("twice", "forgets")
+    assert project.knhk("sweep", "kill.toml", "--seeds", "1") == EXIT_INVALID and "lost-write" in project.output
 
 
 @pytest.mark.parametrize(("example", "campaign"), [("naive-gset", "anything"), ("async-set", "small-frames")])
