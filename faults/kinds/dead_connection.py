@@ -100,7 +100,7 @@ class Firewall(Policy):
     def lift(self, name: str) -> Proof:
         lifted = self._in_force.pop(name, None)
         if not self._has_seen_data:
-            return {"bites": 0, "skipped": NOTHING_TO_HIT}
+            return {"bites": 0, "skipped": NOTHING_TO_HIT, "nothing_to_hit": NOTHING_TO_HIT}
         return {"bites": lifted.deaths if lifted else 0}
 
     def intercept(self, segment: Segment) -> list[Segment] | None:

@@ -62,7 +62,7 @@ class HttpErrors(Policy):
         if choice is None:
             return {"bites": 0}
         if not choice.pairs and choice.takes_any_route:
-            return {"bites": 0, "skipped": NOTHING_TO_HIT}
+            return {"bites": 0, "skipped": NOTHING_TO_HIT, "nothing_to_hit": NOTHING_TO_HIT}
         pairs_hit = sum(pair.hits > 0 for pair in choice.pairs.values())
         return {"bites": choice.hits, "pairs": len(choice.pairs), "pairs_hit": pairs_hit}
 
