@@ -142,7 +142,7 @@ class Loop:
                 show_progress(min(1.0, self._fraction_done(elapsed_s)), state)
         past_heal = self._past_heal(workers)
         if problem := workers.problem():
-            self._ledger.lost.append(problem)
+            self._ledger.lost.insert(0, problem)  # it explains the lost seeds, and the summary shows only a few lines
         workers.abandon(real=self._real)
         self._collect_abandoned_jobs(past_heal)
         yield from map(self._close_campaign, unfinished)
