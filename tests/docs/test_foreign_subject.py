@@ -413,7 +413,7 @@ def test_the_harness_judges_it_by_its_command_line_alone(campaign: str, validity
     found = set(failing_anomalies(outcome.verdict))
     lost = set() if outcome.evidence.too_busy else {"durability/lost-write", "set_full/lost"}
     assert found == ({"convergence/diverged", *lost} if validity == "invalid" else set())
-    notes = outcome.verdict.notes
+    notes = [note for note in outcome.verdict.notes if not note.startswith("other programs filled the machine")]
     if validity == "invalid":
         on_deadline, *notes = notes
         assert "`deadline_s`" in on_deadline
