@@ -57,7 +57,7 @@ class ClaimRow(msgspec.Struct, frozen=True):
         """The text that each output shows after the name and the state."""
         runs = counted(self.runs, "run") if self.runs else ""
         if runs and self.backends:
-            runs += f" on {' and '.join(self.backends)}"
+            runs += f" on {', '.join(self.backends)}"
         remarks = "; ".join(filter(None, [self.detail, self.advice]))
         return ": ".join(filter(None, [runs, remarks]))
 
