@@ -167,7 +167,7 @@ class AcceptedBugs:
             return Retest("cannot run", obstacles=(obstacle,))
         result = retest(_prepared_for_retest(bug), where)
         if result.state == "shows" and result.run is not None:
-            self._current_symptoms[file] = _symptoms_today(bug, result.run)
+            self._current_symptoms[file] = _symptoms_today(bug, _all_symptoms(bug, result.run, where))
         return result
 
 
@@ -191,26 +191,30 @@ def _is_conclusive(rerun: Result, failed: Result) -> bool:
 
 
 def _prepared_for_retest(bug: CorpusEntry) -> CorpusEntry:
-    """Return a copy of the entry, with both of its plans adjusted for `_reproduce`.
-
-    - The plan before shrinking may have more kinds of faults than the shrunk plan.  Those are removed, because they
-      could trigger another bug.
-    - The shrunk plan has only one checker.  The others are added again, so that the run shows all symptoms.
-    """
+    """Return the entry without the further kinds of faults in its plan before shrinking, which may hit another bug."""
     unshrunk = bug.before_shrinking
-    if unshrunk is None:
+    if unshrunk is None or is_reactive(unshrunk):
         return bug
-    if not is_reactive(unshrunk):
-        unshrunk = with_only_kinds(unshrunk, fault_kinds_in(bug.plan))
+    return replace(bug, before_shrinking=with_only_kinds(unshrunk, fault_kinds_in(bug.plan)))
+
+
+def _all_symptoms(bug: CorpusEntry, run: Result, where: RunTarget) -> list[Symptom]:
+    """Return the symptoms of a run that has shown the bug.  Its plan runs again if it lacks a checker of the cover.
+
+    The retest itself must not have these checkers, because another bug could then end it before it shows this one.
+    """
+    symptoms = symptoms_of(run.plan, run.verdict)
     missing_checkers = {checker_of(symptom.anomaly) for symptom in bug.cover.symptoms}
-    missing_checkers -= {check.name for check in bug.plan.checks}
-    checks = (*bug.plan.checks, *(check for check in unshrunk.checks if check.name in missing_checkers))
-    return replace(bug, plan=replace(bug.plan, checks=checks), before_shrinking=unshrunk)
+    missing_checkers -= {check.name for check in run.plan.checks}
+    further_checks = [check for check in (bug.before_shrinking or bug.plan).checks if check.name in missing_checkers]
+    if not further_checks:
+        return symptoms
+    rerun = run_if_possible(replace(run.plan, checks=(*run.plan.checks, *further_checks)), where)
+    return symptoms if rerun is None else [*symptoms, *symptoms_of(rerun.plan, rerun.verdict)]
 
 
-def _symptoms_today(bug: CorpusEntry, run: Result) -> frozenset[Symptom]:
-    """Return the symptoms of `run` that the bug covers.  `run` is a new run of its plan that has shown the bug."""
-    observed = symptoms_of(run.plan, run.verdict)
+def _symptoms_today(bug: CorpusEntry, observed: list[Symptom]) -> frozenset[Symptom]:
+    """Return those of the symptoms that a new run of the bug's plan has shown, and that its cover lists."""
     covered: set[Symptom] = set()
     for stored in bug.cover.symptoms:
         if stored in observed:
