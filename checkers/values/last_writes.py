@@ -7,12 +7,12 @@ This checker judges flags, maps, `mvregister`, `rwset` and `twopset` by the clie
 
 Unknown: a final read is missing, or no write was acknowledged.
 
-Cannot see: whether a later write of another node has seen an earlier one, and the values inside a map.
+Cannot see: whether a later write of another node has seen an earlier one, and a counter or `twopset` inside a map.
 
-For maintainers: An object has parts: a flag or a register has one, a set has one for each element, and a map has one
-for each key and type.  A write replaces the writes to the same part that its node had acknowledged before.  A read
-includes the writes that its node had acknowledged.  A final read includes those of all core nodes.  A wiped node's
-writes may be missing.
+For maintainers: An object has parts: a flag or a register has one, a set has one for each element, and a map has those
+of `map_parts`.  A write replaces the writes to the same part that its node had acknowledged before.  A read includes
+the writes that its node had acknowledged.  A final read includes those of all core nodes.  A wiped node's writes may be
+missing.
 
 Some writes give way only to a write that has seen them: each write of a register, the enable of a flag, the update of a
 map, and the remove of an `rwset`.  A write that had ended before such a one began has not seen it, on any node.
@@ -32,6 +32,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.values.equal_reads import EqualReads
+from checkers.values.map_parts import ABSENT, PRESENT, Path, Written, describe, shown_parts, written_parts
 from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
 from checkers.words import short
 
@@ -39,8 +40,7 @@ NAME = "last_writes"
 JUDGED = ("ewflag", "mvregister", "ormap", "rwset", "twopset")
 WHOLE = None
 """The only part of a flag or a register."""
-ABSENT, PRESENT = None, True
-WINS = {"mvregister": "write", "ewflag": "enable", "ormap": "update", "rwset": "remove"}
+WINS = {"mvregister": "write", "ewflag": "enable", "rwset": "remove"}
 """The action whose writes stay until another write has seen them."""
 
 
@@ -49,10 +49,17 @@ class _Part:
 
     def __init__(self) -> None:
         self.over_by: dict[Any, dict[int, int]] = defaultdict(dict)  # value -> node -> end of its last write
+        self.permanent: set[Any] = set()  # the values that no write replaces for certain
+        self.winners: set[int] = set()  # the numbers of the writes that stay until another one has seen them
         self.acknowledged: dict[int, list[tuple[int, Operation]]] = defaultdict(list)
 
-    def begin(self, write: Operation, value: Any, over_by: int) -> None:
-        self.over_by[value][write.node] = max(over_by, self.over_by[value].get(write.node, 0))
+    def begin(self, write: Operation, written: Written) -> None:
+        ends = self.over_by[written.value]
+        ends[write.node] = max(write.over_by, ends.get(write.node, 0))
+        if written.is_permanent:
+            self.permanent.add(written.value)
+        if written.wins:
+            self.winners.add(write.number)
 
     def last(self, nodes: Collection[int], read: Operation) -> dict[int, Operation]:
         """The write that each of `nodes` acknowledged last before `read` began."""
@@ -61,12 +68,14 @@ class _Part:
 
     def explains(self, value: Any, last: dict[int, Operation]) -> bool:
         """Whether a read that includes the writes `last` may show `value`."""
-        if value is ABSENT and not last:
+        if value in self.permanent or (value is ABSENT and not last):
             return True
         return any(node not in last or end >= last[node].invoke.t for node, end in self.over_by[value].items())
 
     def may_have_replaced(self, values: Collection[Any], write: Operation) -> bool:
         """Whether one of `values` can come from `write` itself, or from a write that has seen it."""
+        if not self.permanent.isdisjoint(values):
+            return True
         return any(end >= write.invoke.t for value in values for end in self.over_by[value].values())
 
 
@@ -96,34 +105,29 @@ def _judge(evidence: Evidence, name: str, type: str, *, own_only: bool) -> Itera
     writes = [op for op in (*finished, *unfinished) if op.writes and op.complete.outcome != "fail"]
     # The history is replayed in order.  A write is a step when it begins, and again when it is acknowledged.
     steps = {op.invoked_at: op for op in writes} | {op.completed_at: op for op in finished if op.ok}
-    entries = dict.fromkeys((op.invoke.value[0], op.invoke.value[1]) for op in writes if op.invoke.action == "update")
+    updates = [op.invoke.value for op in writes if op.invoke.action == "update"]
+    paths = dict.fromkeys(path for update in updates for path, _ in written_parts("update", update, ()))
     wipes, core = evidence.wipes, evidence.header.core
     trusted = {node for node in evidence.correct if not wipes.untold(FOREVER, node)}
     parts: dict[Any, _Part] = defaultdict(_Part)
     sets: dict[int, SetState] = defaultdict(SetState)
     for number, op in sorted(steps.items()):
         if op.writes:
-            for key, value in _written(type, op, entries).items():
+            for key, written in _written(type, op, paths).items():
                 if number == op.invoked_at:
-                    parts[key].begin(op, value, _over_by(type, op, value))
+                    parts[key].begin(op, written)
                 elif op.complete.t < wipes.kept_until(op.node):
                     parts[key].acknowledged[op.node].append((op.complete.t, op))
         elif op.invoke.action == "read":
             must_have_all = op.invoke.final and op.node in core and not own_only
             writers = core if must_have_all else [op.node]
             shown = _shown(type, op, sets[op.node])
-            if anomaly := _judge_read(name, type, op, shown, parts, sorted(trusted.intersection(writers))):
+            if anomaly := _judge_read(name, op, shown, parts, sorted(trusted.intersection(writers))):
                 yield anomaly
 
 
-def _over_by(type: str, write: Operation, value: Any) -> int:
-    if type == "twopset" and value is ABSENT:  # no write replaces a remove from a twopset
-        return FOREVER
-    return write.over_by
-
-
 def _judge_read(
-    name: str, type: str, read: Operation, shown: dict[Any, Any], parts: dict[Any, _Part], writers: list[int]
+    name: str, read: Operation, shown: dict[Any, Any], parts: dict[Any, _Part], writers: list[int]
 ) -> Anomaly | None:
     """Return the first part in which the read lacks the last writes of `writers`."""
     for key in {**parts, **shown}:
@@ -133,21 +137,23 @@ def _judge_read(
             if not parts[key].explains(value, last):
                 return _anomaly(name, read, key, value, last.values())
         for write in last.values():
-            if write.action == WINS.get(type) and not parts[key].may_have_replaced(values, write):
+            if write.number in parts[key].winners and not parts[key].may_have_replaced(values, write):
                 return _anomaly(name, read, key, values[0], [write])
     return None
 
 
-def _written(type: str, write: Operation, entries: Collection[tuple[str, str]]) -> dict[Any, Any]:
-    """The value that a write gives to each part.  `entries` has every (key, type) of a map."""
+def _written(type: str, write: Operation, paths: Collection[Path]) -> dict[Any, Written]:
+    """What a write gives to each part.  `paths` has all parts of a map."""
     action, value = write.invoke.action, write.invoke.value
-    if type == "ormap" and action == "update":
-        return {f"{value[0]}:{value[1]}": PRESENT}
     if type == "ormap":
-        return {f"{key}:{inner}": ABSENT for key, inner in entries if key == value}
+        return dict(written_parts(action, value, paths))
+    wins = action == WINS.get(type)
     if type == "mvregister":
-        return {WHOLE: value}
-    return {WHOLE if type == "ewflag" else value: PRESENT if action in ("add", "enable") else ABSENT}
+        return {WHOLE: Written(value, wins)}
+    part = WHOLE if type == "ewflag" else value
+    if action in ("add", "enable"):
+        return {part: Written(PRESENT, wins)}
+    return {part: Written(ABSENT, wins, is_permanent=type == "twopset")}
 
 
 def _shown(type: str, read: Operation, state: SetState) -> dict[Any, list[Any]]:
@@ -157,15 +163,19 @@ def _shown(type: str, read: Operation, state: SetState) -> dict[Any, list[Any]]:
         return {WHOLE: value}
     if type == "ewflag":
         return {WHOLE: [PRESENT if value else ABSENT]}
-    if type != "ormap":
-        state.follow(read)
-        value = state.members
-    return {key: [PRESENT] for key in value}
+    if type == "ormap":
+        return dict(shown_parts(value))
+    state.follow(read)
+    return {key: [PRESENT] for key in state.members}
 
 
 def _anomaly(name: str, read: Operation, key: Any, value: Any, last: Collection[Operation]) -> Anomaly:
-    verb = "lacks" if value is ABSENT else "shows"
-    what = f"reads {short(read.complete.value)}" if key is WHOLE else f"{verb} {short(key)}"
+    if key is WHOLE:
+        what = f"reads {short(read.complete.value)}"
+    elif isinstance(key, tuple):
+        what = describe(key, value)
+    else:
+        what = f"{'lacks' if value is ABSENT else 'shows'} {short(key)}"
     writes = ", ".join(f"node {op.node} last acknowledged {op.invoke.action} {short(op.invoke.value)}" for op in last)
     message = f"{name}: node {read.node} {what}, though {writes or 'no client had written this'}"
     events = [*(op.number for op in last), read.number]
