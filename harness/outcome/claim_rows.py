@@ -152,10 +152,10 @@ def _gap(name: str, claim: ExpectedClaim, evidence: ClaimEvidence, ledger: Ledge
     """Return why a claim that no run has broken was not tested, or None if it has held."""
     if evidence.needs_other_backend:
         backend, reason = next(iter(evidence.beyond_backend.items()))
+        if ledger.ended_by_failure:
+            return Gap(ENDED_AT_FAILURE, counts=not claim.later_runs)
         if claim.later_runs:
             return Gap(f"{backend} cannot test it: {reason}", "a default, which a sweep need not test", counts=False)
-        if ledger.ended_by_failure:
-            return Gap(ENDED_AT_FAILURE)
         return Gap(f"{backend} cannot test it: {reason}", claim.if_untestable)
     if evidence.held:
         return _gap_in_evidence(name, claim, evidence, ledger)
