@@ -7,6 +7,8 @@
 After the heal, the harness drains the queue.  The drain has finished when each node that serves has found the queue
 empty, after the last message came out.  One empty node proves nothing, because a message may wait on another.
 
+A dequeue that raises an exception before the first fault accounts for no message: nothing but a bug explains that loss.
+
 Unknown: a drain did not finish, or no enqueue was acknowledged.
 
 Cannot see: the order of messages; as many losses as there are dequeues of unknown outcome.
@@ -29,7 +31,9 @@ from checkers.evidence.spans import Span
 from checkers.history import Header, ObjectEntry
 from checkers.linear.model import ANY, Call, frozen
 from checkers.queue.messages import ANOMALIES, count_messages
+from checkers.service.calm_errors import calm_requests
 from checkers.service.errors import frequent_errors
+from checkers.service.lateness import TIME_OUTS
 from checkers.traits import Traits
 from checkers.verdict import Anomaly, CheckResult, Doubt, Unknown, result
 
@@ -63,8 +67,16 @@ def is_accounted_for(evidence: Evidence, name: str) -> bool:
     """
     enqueued = Counter(frozen(op.value) for op in evidence.ops("enqueue", outcome="ok", object=name))
     dequeued = Counter(frozen(op.result) for op in evidence.ops("dequeue", outcome="ok", object=name))
-    takers = list(evidence.ops("dequeue", outcome="info", object=name))
+    takers = {op.number for op in evidence.ops("dequeue", outcome="info", object=name)} - _raised_in_calm(evidence)
     return (enqueued - dequeued).total() <= len(takers)
+
+
+def _raised_in_calm(evidence: Evidence) -> set[int]:
+    """Return the numbers of the dequeues that ended in an error other than a timeout, although no fault had begun."""
+    if evidence.too_busy:  # a client library may report its own timeout as an exception
+        return set()
+    dequeues = [op for op in calm_requests(evidence) if op.action == "dequeue" and op.outcome == "info"]
+    return {op.number for op in dequeues if op.complete.error not in TIME_OUTS}
 
 
 def check(evidence: Evidence, options: QueueOptions) -> CheckResult:
@@ -73,6 +85,7 @@ def check(evidence: Evidence, options: QueueOptions) -> CheckResult:
     unknown: list[str] = []
     notes: list[str] = []
     all_calls: list[Call] = []
+    raised = _raised_in_calm(evidence)
     for entry in evidence.header.objects:
         if NAME not in (entry.workload, entry.checker):
             continue
@@ -82,7 +95,7 @@ def check(evidence: Evidence, options: QueueOptions) -> CheckResult:
         is_emptied = empty_at != -inf
         if not is_emptied:
             unknown.append(f"{entry.name}: {_unfinished(drain)}")
-        calls = [_call(op) for op in operations if op.outcome != "fail"]
+        calls = [_call(op) for op in operations if op.outcome != "fail" and op.number not in raised]
         all_calls += calls
         forgettable = {op.number for op in operations if op.ok and evidence.wipes.may_lose(op)}
         try:

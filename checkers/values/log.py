@@ -7,15 +7,17 @@
     `reordered-entry`     the offsets of a poll go down, or a write has a lower offset than one that ended before it
                           began
     `phantom-entry`       a poll has an entry that no client had written, or that was refused
+    `stalled-poll`        after the heal, the polls of a node return nothing for a whole deadline, although its final
+                          read has an entry at their cursor
     `uncommitted-offset`  `committed` returns an offset beyond an entry that no `commit` had covered
 
 Only a Maelstrom program gets `commit` and `committed`.  As in Maelstrom, its writes to different nodes need not get
 their offsets in the order of time.
 
 Offsets may have gaps, so only an entry that some answer shows can be skipped.  A poll may be stale, and may end early.
+A log may drop old entries by itself.  But its newest entry is lost, unless a client or an operator has asked for that.
 
-Cannot see: an entry that is lost and compacted before a poll passes its offset, a compaction that no client asked for,
-and a poll that stays behind while others go on.
+Cannot see: an old entry that is lost and compacted before a poll passes its offset.
 
 For maintainers: `send` appends a unique value and `delete` appends None; both return the offset.  `poll` and `read`
 return [[offset, value], ...], or {"compacted": X, "entries": [...]} if the entries before offset X are gone.
@@ -24,6 +26,8 @@ Complexity: O(n log n) for n delivered entries.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import takewhile
 from math import inf
 
 from msgspec.structs import replace
@@ -41,7 +45,9 @@ from checkers.values.log_entries import (
     POLL,
     SEND,
     Log,
+    Page,
     all_anomalies,
+    anomaly,
     cursor_of,
     uncommitted,
 )
@@ -109,13 +115,40 @@ def _judge(evidence: Evidence, name: str, log: Log, operations: list[Operation])
     refused = [_call(op) for op in operations if op.action == SEND and op.outcome == "fail"]
     # An entry that only some final reads lack is left to `convergence`.
     has_commits = any(entry.name == name and entry.workload == WITH_COMMITS for entry in evidence.header.objects)
-    found = all_anomalies(log, list(finals.values()), refused, by_process=has_commits)
+    limit = _compaction_limit(evidence, log)
+    reads = [(call, replace(page, compacted=min(page.compacted, limit))) for call, page in finals.values()]
+    found = all_anomalies(log, reads, refused, by_process=has_commits)
+    for node, (call, page) in finals.items():
+        polls = [op for op in operations if op.action == POLL and op.node == node and op.invoked_at > call.end]
+        found += _stalled_polls(call, page, polls, evidence.header.deadline.total_ns)
     if has_commits:
         found += uncommitted(log, [_call(op) for op in operations if op.outcome != "fail"])
-    anomalies = [
-        replace(anomaly, message=f"{name}: {anomaly.message}", data={"key": name, **anomaly.data}) for anomaly in found
-    ]
+    anomalies = [replace(own, message=f"{name}: {own.message}", data={"key": name, **own.data}) for own in found]
     return anomalies, unknown
+
+
+def _compaction_limit(evidence: Evidence, log: Log) -> int:
+    """Return the greatest offset before which the log may have dropped all entries.
+
+    The compactions of all logs count, because logs may share their offsets, as the keys of etcd do.
+    """
+    newest = max((entry.offset for entry in log.entries.values()), default=0)
+    if any(fault.fault == "operator" for fault in evidence.header.faults):
+        return newest + 1
+    asked: list[int] = [op.value for op in evidence.ops(COMPACT) if op.outcome != "fail"]
+    return max([newest, *asked])
+
+
+def _stalled_polls(read: Call, page: Page, later_polls: list[Operation], deadline_ns: int) -> Iterator[Anomaly]:
+    """Yield an anomaly if a node has not delivered the last entry of its final `read` within the deadline."""
+    if not page.entries:
+        return
+    offset = page.entries[-1][0]
+    polls = [op for op in later_polls if op.value == offset]
+    empty = list(takewhile(lambda op: op.ok and op.result == [], polls))
+    if len(empty) > 1 and empty[-1].start_ns - empty[0].end_ns >= deadline_ns:
+        message = f"a read on {read.process} has offset {offset}, but {len(empty)} polls from there returned nothing"
+        yield anomaly("stalled-poll", message, offset, read, _call(empty[0]), _call(empty[-1]))
 
 
 def _never_succeeded(logs: dict[str, list[Operation]]) -> list[str]:
@@ -135,7 +168,7 @@ CHECKER = Checker(
     check=check,
     anomalies=(
         *("lost-entry", "offset-conflict", "repeated-entry", "skipped-entry", "reordered-entry", "phantom-entry"),
-        "uncommitted-offset",
+        *("stalled-poll", "uncommitted-offset"),
     ),
     usual=lambda run: False,  # a workload names it
     needs_all_data=True,

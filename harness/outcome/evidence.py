@@ -31,6 +31,7 @@ from faults.planned import PlannedFault
 from harness.backends.registry import has_virtual_time
 from harness.explain.summary import hits_on_subject
 from harness.fit.fit import fault_kinds
+from harness.plan.custom import workload_of
 from harness.plan.plan import Plan, fault_nodes
 from harness.run.execution import Result
 from harness.subjects.claims import (
@@ -221,7 +222,7 @@ def _reasons_by_claim(claims: Sequence[Claim], result: Result, *, key: str) -> d
 
 
 def claim_caveats(claims: Sequence[Claim], result: Result) -> dict[str, str]:
-    """Return a caveat for each claim whose fault has only called a method in this run."""
+    """Return a caveat for each claim whose fault has only called a method in this run, or whose data no one reads."""
     called = only_called(event for _, event in result.evidence.faults)
     caveats: dict[str, str] = {}
     for planned in result.plan.faults:
@@ -229,6 +230,10 @@ def claim_caveats(claims: Sequence[Claim], result: Result) -> dict[str, str]:
             names = set(_fault_aliases([planned])) - {"leader"}
             caveat = f"only called: {called[planned.id]}"
             caveats |= {claim.name: caveat for claim in claims if names.intersection(claim.needs.faults)}
+    unread = sorted({entry.type for entry in result.plan.objects if not entry.finals and not workload_of(entry).reads})
+    if unread:
+        caveat = f"no action of {', '.join(unread)} reads back what was written"
+        caveats |= {claim.name: caveat for claim in claims if "durability" in claim.checkers}
     return caveats
 
 

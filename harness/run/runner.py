@@ -38,6 +38,7 @@ from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, PlannedOperation
 from harness.run.after_heal.final_command import run_final_command
 from harness.run.after_heal.health import await_health
+from harness.run.after_heal.last_entries import poll_last_entries
 from harness.run.after_heal.long_wait import wait_for_lost_writes
 from harness.run.after_heal.observer import Observer
 from harness.run.after_heal.recovery import Recovery
@@ -117,6 +118,7 @@ class Runner:
         await run_final_command(observer, self.backend)
         await observer.final_members()
         await wait_for_lost_writes(observer, self.backend, healed_at=healed_at)
+        await poll_last_entries(observer, self.backend)
         await recovery.write_again()
         await await_health(observer, self.backend, healed_at=healed_at)
         await self._decisions.finish(observer.deadline_ns)

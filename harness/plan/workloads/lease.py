@@ -33,6 +33,7 @@ WORKLOAD = Workload(
     operations=_operations,
     reads=(),
     checker=NAME,
+    claim="the writes of two holders of a lease do not mix",
     example=([(ACQUIRE, 7)], None),
     then=lambda owner: {RELEASE: owner},
     knows=_knows,

@@ -56,10 +56,16 @@ def _chooses(known: Position | None, action: str, _value: Any, _seen: float) -> 
     return (action, known.offsets[(len(known.offsets) - 1) // 2]) if known and known.offsets else None
 
 
+def _poll_of_last_entry(result: Any) -> tuple[str, int] | None:
+    page = page_of(result)
+    return (POLL, page.entries[-1][0]) if page and page.entries else None
+
+
 WORKLOAD = Workload(
     operations=_operations,
     reads=(POLL, READ),
     final_reads=(READ,),
+    after_final_read=_poll_of_last_entry,
     checker=NAME,
     claim="each log delivers its entries once and in order",
     removes=True,

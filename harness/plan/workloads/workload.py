@@ -125,6 +125,8 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     """
     covering_reads: Callable[[Sequence[tuple[str, Any]]], Iterable[tuple[str, Any]]] | None = None
     """From the (action, value) that clients have sent to an object, to further final reads."""
+    after_final_read: Callable[[Any], tuple[str, Any] | None] | None = None
+    """From the result of a node's final read to a further read.  It is retried while it returns `empty`."""
     covering_writes: Callable[[Sequence[tuple[Any, bool]]], Iterable[Any]] | None = None
     """From (value, whether it succeeded) of each write to an object, to the values of new writes to the same keys."""
     numbered_write: Callable[[int], tuple[str, Any]] | None = None

@@ -7,6 +7,7 @@ judges the history later.
     observer.py        waits until the nodes agree, and does the final reads `checkers.values.convergence`
     final_command.py   runs the last of a user's test commands
     long_wait.py       keeps reading for a long time if a write is missing   `checkers.long_wait`
+    last_entries.py    polls the last entry of each log                      `checkers.values.log`
     recovery.py        sends new writes, which all nodes must show           `checkers.service.recovery`
     repeated_load.py   sends each action of the load once more               `checkers.service.repeated_load`
     worker_turns.py    tests each background worker on its own               `checkers.service.workers`
