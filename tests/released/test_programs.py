@@ -73,7 +73,7 @@ def further(*values, marks=()):
     ("release", "folder", "command", "anomaly", "trace_hash"),
     [
         further(V0_3, "raft", "replay store/swarm-consensus/latest", None, "0fc603d93164"),
-        case(V0_3, "raft", "replay store-log/swarm-consensus/latest", None, "54a1c431b097"),
+        case(V0_3, "raft", "replay store-log/swarm-consensus/latest", None, "ed6231131e07"),
         case(V0_3, "queue", "replay store/swarm-consensus/latest/smallest", "queue/lost", "45c29f5a677b"),
         further(V0_3, "threads", "replay store/cut/latest", None, on_python_3_11("02cf6ac24072")),
         further(V0_4, "maelstrom", "replay store-correct/cut/latest", marks=[needs_virtual_time]),

@@ -210,6 +210,7 @@ _STAND_INS = {
         operations=_log_operations,
         arrange=_messages,
         chooses=_poll_or_commit,
+        after_final_read=None,  # the final read is itself made of polls
         reads=(POLL, READ, COMMITTED),
         removes=False,
         removes_offer="",
