@@ -7,7 +7,8 @@ This checker judges flags, maps, `mvregister`, `rwset` and `twopset` by the clie
 
 Unknown: a final read is missing, or no write was acknowledged.
 
-Cannot see: whether a later write of another node has seen an earlier one, and a counter or `twopset` inside a map.
+Cannot see: whether a later write of another node has seen an earlier one, and a `twopset` inside a map.  A counter
+inside a map is judged only in the final reads, and only if no node is Byzantine.
 
 For maintainers: An object has parts: a flag or a register has one, a set has one for each element, and a map has those
 of `map_parts`.  A write replaces the writes to the same part that its node had acknowledged before.  A read includes
@@ -32,7 +33,18 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.values.equal_reads import EqualReads
-from checkers.values.map_parts import ABSENT, PRESENT, Path, Written, describe, shown_parts, written_parts
+from checkers.values.map_parts import (
+    ABSENT,
+    PRESENT,
+    VALUE,
+    Path,
+    Written,
+    counter_ranges,
+    describe,
+    shown_parts,
+    value_at,
+    written_parts,
+)
 from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
 from checkers.words import short
 
@@ -109,6 +121,9 @@ def _judge(evidence: Evidence, name: str, type: str, *, own_only: bool) -> Itera
     paths = dict.fromkeys(path for update in updates for path, _ in written_parts("update", update, ()))
     wipes, core = evidence.wipes, evidence.header.core
     trusted = {node for node in evidence.correct if not wipes.untold(FOREVER, node)}
+    keepers = trusted.intersection(core)
+    kept = [op for op in writes if op.ok and op.node in keepers and op.end_ns < wipes.kept_until(op.node)]
+    judges_counters = type == "ormap" and not any(node.byzantine for node in evidence.header.nodes)
     parts: dict[Any, _Part] = defaultdict(_Part)
     sets: dict[int, SetState] = defaultdict(SetState)
     for number, op in sorted(steps.items()):
@@ -124,6 +139,18 @@ def _judge(evidence: Evidence, name: str, type: str, *, own_only: bool) -> Itera
             shown = _shown(type, op, sets[op.node])
             if anomaly := _judge_read(name, op, shown, parts, sorted(trusted.intersection(writers))):
                 yield anomaly
+            elif judges_counters and must_have_all:
+                included = {write.number for write in kept if write.end_ns < op.start_ns}
+                yield from _wrong_counters(name, op, counter_ranges(writes, included, paths))
+
+
+def _wrong_counters(name: str, read: Operation, ranges: dict[Path, range]) -> Iterator[Anomaly]:
+    for path, allowed in ranges.items():
+        value = value_at(read.result, path)
+        if value is not ABSENT and value not in allowed:
+            bounds = f"its updates add up to between {allowed[0]} and {allowed[-1]}"
+            message = f"{name}: node {read.node} {describe((*path, VALUE), value)}, though {bounds}"
+            yield Anomaly("unexplained-read", message, [read.number], {"object": name, "nodes": [read.node]})
 
 
 def _judge_read(
