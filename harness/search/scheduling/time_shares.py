@@ -32,6 +32,7 @@ TIME_SHARES = {
     length.SWARM: TimeShare(share=0.06, relative_cost=10),
     pressure.SWARM: TimeShare(share=0.04, relative_cost=4),
     "long-budget": TimeShare(share=0.1, relative_cost=10),
+    "long-calm": TimeShare(share=0.03, relative_cost=8),  # no other campaign tests the claim `memory`
 }
 """The expensive bundled campaigns, by name."""
 

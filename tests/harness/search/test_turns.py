@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from harness.cli.parser import main
 from harness.fit.fit import RunTarget, plan_for
-from harness.plan.bundled import bundled
+from harness.plan.bundled import bundled, large
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.reading import read_lines
 from harness.run.execution import execute
@@ -41,7 +41,8 @@ def example(name, backend="sim", **fields):
 
 
 def progress_of(names, where):
-    campaigns = [read_campaign(bundled()[name]) for name in sorted(names)]
+    paths = {**bundled(), **large()}
+    campaigns = [read_campaign(paths[name]) for name in sorted(names)]
     return [CampaignProgress(campaign, where, iter(()), in_opening=campaign.fit.opening) for campaign in campaigns]
 
 
@@ -115,6 +116,13 @@ def test_each_class_of_cost_gets_its_share_and_a_short_sweep_has_no_long_run():
         end_a_run(progress, 10.0 if progress.name in costly else 1.0)
     shares = {progress.name: progress.spent_s / 3000 for progress in campaigns if progress.name in costly}
     assert shares == pytest.approx({name: TIME_SHARES[name].share for name in costly}, abs=0.005)
+
+
+def test_the_claim_on_memory_gets_a_run_while_cheaper_campaigns_still_wait():
+    fixed = [name for name in bundled() if not name.startswith(("opening-", "swarm-", "long-"))][:30]
+    order = turns(progress_of(["long-calm", "swarm-consensus", *fixed], example("raft")), 140, 1.0)
+    assert "long-calm" in order and not set(order).issuperset(fixed)
+    assert "long-calm" not in order[:100]
 
 
 def test_only_listed_campaigns_leave_real_nodes_and_no_covered_one_is_needed_for_a_claim():
