@@ -19,9 +19,11 @@ INSTALLED := $(VENV)/.installed
 # A rule for the file .venv/bin/python would not work. The file is a link to the system's Python, so it looks
 # older than the stamp even if it is new.
 MISSING := $(shell test -x $(VENV_PYTHON) || echo environment)
+# The installation contains the path of the checkout, so it is repeated after the checkout has moved.
+MOVED := $(shell test "$$(cat $(VENV)/.checkout 2>/dev/null)" = "$$(pwd -P)" || echo moved)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated embedded handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance order containers docker toxiproxy test test-all test-times check lint types layers branches format docs clean environment
+.PHONY: help setup campaign simulated embedded handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance containers docker toxiproxy test test-all test-times check lint types layers branches format docs clean environment moved
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -69,9 +71,6 @@ RUN_ACCEPTANCE := $(VENV_PYTHON) -m pytest harness/campaigns/measurements/accept
 
 acceptance: $(INSTALLED)-parallel ## run the mesh in containers under latency, a Byzantine signer and a partition, over TCP and over QUIC
 	$(RUN_ACCEPTANCE) $(ARGS)
-
-# Its name until 0.4.0.
-order: acceptance
 
 # pytest exits with 5 if ARGS selects only other campaigns.
 containers: $(INSTALLED)-parallel ## run the acceptance test, then a set of the campaigns in containers, over QUIC and over TCP
@@ -184,7 +183,7 @@ clean: ## remove caches and build products; .venv and store/ stay
 	rm -rf build dist *.egg-info .hypothesis .mypy_cache .ruff_cache .pytest_cache .import_linter_cache
 	find . -name $(VENV) -prune -o -name __pycache__ -type d -prune -exec rm -rf {} +
 
-REQUIREMENTS := pyproject.toml constraints.txt $(MISSING)
+REQUIREMENTS := pyproject.toml constraints.txt $(MISSING) $(MOVED)
 # `install` adds a second --quiet, which leaves only the errors.
 PIP_OPTIONS := --quiet --disable-pip-version-check --no-compile
 # The pip of constraints.txt installs in about half the time of the one that comes with Python 3.11. That one is taken
@@ -198,6 +197,7 @@ define install
 @echo "installing $(1) into $(VENV) with $(if $(UV),uv,pip)"
 @$(if $(UV),"$(UV)" pip install --python $(VENV_PYTHON),$(PIP_INSTALL)) --quiet -c constraints.txt -e '$(1)'
 @rm -f $(VENV)/.empty
+@pwd -P >$(VENV)/.checkout
 @touch $(INSTALLED)-run
 endef
 

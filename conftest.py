@@ -1,7 +1,5 @@
 """Which tests pytest runs in a checkout.
 
-A bundled campaign is found by its path without the topic, such as harness/campaigns/halves.toml.
-
 `--part` selects among five parts, which together have all tests:
 
     quick        what `make test` runs: the tests that are in no other part, and those with the mark `smoke`
@@ -17,11 +15,7 @@ A test has real nodes if it has the mark `real_nodes` or `containers`.  Most suc
 "docker" counts, too.  A test that lacks its mark is not lost.  It runs in `quick` or in `slow`.
 """
 
-from pathlib import Path
-
 import pytest
-
-from harness.plan.bundled import in_topic
 
 PARTS = ("quick", "slow", "real", "containers", "nightly")
 OPTIONS_THAT_NAME_TESTS = ("file_or_dir", "keyword", "markexpr", "lf")
@@ -32,13 +26,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--part", action="append", choices=PARTS, help=meaning)
     parser.addoption("--record-slow", action="store_true", help="write which of these tests are slow to tests/slow.txt")
     parser.addoption("--brief-reports", action="store_true", help="with -n: report only the call of a test that passes")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    for index, argument in enumerate(config.args):
-        path, separator, test = argument.partition("::")
-        if found := in_topic(Path(path)):
-            config.args[index] = f"{found}{separator}{test}"
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -23,10 +23,3 @@ Each folder answers one question:
 
 types/ says what the operations of each CRDT type mean, and jepsen/ reads and writes the histories of Jepsen.
 """
-
-from contextlib import suppress
-
-with suppress(ModuleNotFoundError):  # the package also works without its old paths, as in the image of a node
-    from knhk_moved import keep_old_paths
-
-    keep_old_paths(__name__)

@@ -25,10 +25,3 @@ These put faults in force on real networks:
 
 byzantine/ has the strategies of the reference mesh's Byzantine nodes.
 """
-
-from contextlib import suppress
-
-with suppress(ModuleNotFoundError):  # the package also works without its old paths, as in the image of a node
-    from knhk_moved import keep_old_paths
-
-    keep_old_paths(__name__)

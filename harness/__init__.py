@@ -7,27 +7,15 @@ the folders, and the way of one run.  These parts lie beside the folders of code
 
     project.py       the settings of a user's project
     node.py          what the author of a Python class without I/O sees
-    moved.py         the import paths of earlier releases
     campaigns/       the bundled campaigns
     corpus/          the bugs that the reference mesh once had, as regression tests
     embedded_mesh/   the public `Mesh` as a subject, with its own campaigns
 
 An import does not always give the file of that name.  These are all the import hooks:
 
-    knhk_moved.py        serves the import paths of earlier releases.  It works at any place in `sys.meta_path`,
-                         because pytest puts its own finder first
-    knhk_hidden.py       lets a user's `harness`, `faults` or `checkers` live beside ours.  If the subject has such a
+    api/knhk_hidden.py   lets a user's `harness`, `faults` or `checkers` live beside ours.  If the subject has such a
                          module, it also replaces `__import__`
-    __main__.py          takes our packages from beside the command, so that a checkout works after it has moved
-    dev/fork_server.py   refuses the mesh in the process from which each planted bug is forked, because a bug must be
-                         planted before that import
+    __main__.py          takes our packages from beside the command, whatever PYTHONPATH has
     backends/simulator/aio/modules.py        gives each start of a node a new copy of an asyncio program's modules
     backends/simulator/aio/after_import.py   patches a library as soon as a simulated program imports it
 """
-
-from contextlib import suppress
-
-with suppress(ModuleNotFoundError):  # the package also works without its old paths, as in the image of a node
-    from knhk_moved import keep_old_paths
-
-    keep_old_paths(__name__)

@@ -21,7 +21,6 @@ checkpoints.py and archive/ move old commits out of memory.  The core reads them
 shell provides.  That is a synchronous lookup and no effect, because the validity of a commit depends on its past.
 """
 
-from contextlib import suppress
 from importlib import import_module
 from typing import TYPE_CHECKING
 
@@ -87,9 +86,3 @@ if not TYPE_CHECKING:  # a type checker would accept any name
 
     def __dir__() -> list[str]:
         return __all__
-
-
-with suppress(ModuleNotFoundError):  # the package also works without its old paths, as in the image of a node
-    from knhk_moved import keep_old_paths
-
-    keep_old_paths(__name__)

@@ -51,7 +51,7 @@ class SetTimer(msgspec.Struct, frozen=True, gc=False):
 class Record(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One entry of the journal.  `kind` names its type; `data` are its bytes.
 
-    "commit" has an encoded wire commit, "incarnation" has 16 bytes.  `node.KNOWN_RECORDS` lists all kinds.
+    "commit" has an encoded wire commit, "incarnation" has 16 bytes.  `KNOWN_RECORDS` lists all kinds.
     """
 
     kind: str
@@ -93,4 +93,3 @@ Changes = list[Record | Effect]
 
 `OutputCommit` holds the effects back until the records are durable, except timers and `free` effects.
 """
-Outcome = Changes  # the released name

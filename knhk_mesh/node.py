@@ -24,7 +24,6 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
 from knhk_mesh.archive.interface import Archive, Checkpoint
-from knhk_mesh.checkpoints import KNOWN_RECORDS as KNOWN_RECORDS  # released under this module
 from knhk_mesh.checkpoints import Checkpoints
 from knhk_mesh.config import NodeConfig
 from knhk_mesh.convergence import Convergence

@@ -178,4 +178,3 @@ class Indefinite(msgspec.Struct, frozen=True):
 
 
 Result = Written | Value | Digests | Kept | View | Converged | StatusReport | Refusal | Indefinite
-Request = Command  # the released name

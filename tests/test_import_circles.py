@@ -49,7 +49,7 @@ def circle_in(imports: set[tuple[str, str]]) -> list[str]:
 
 @pytest.mark.smoke
 def test_our_modules_form_no_circle():
-    imports = imports_of(PACKAGES, sorted(ROOT.glob("knhk_*.py")))
+    imports = imports_of(PACKAGES, sorted(ROOT.glob("api/knhk_*.py")))
     assert ("knhk_pytest", "harness.api.pytest_runner") in imports
     assert not BACKWARD_IMPORTS - imports, "this exception is no longer needed"
     assert circle_in(imports - BACKWARD_IMPORTS) == []

@@ -40,7 +40,6 @@ CHANCE_MAX = 1e-6
 
 
 Fate = Literal["ok", "not ok", "in flight", "never"]
-Outcome = Fate  # the released name
 """The outcome of a client's operation.  "never" means that it never began."""
 
 

@@ -10,5 +10,5 @@
     pytest_plugin.py    runs campaigns as pytest items.  pytest_cluster.py has the fixture `knhk_cluster`
     pytest_runner.py    runs a test in the runner container, for a user who is not root
 
-`knhk_pytest.py` has the hooks that pytest calls.  It imports these modules, and none of them imports it.
+`api/knhk_pytest.py` has the hooks that pytest calls.  It imports these modules, and none of them imports it.
 """

@@ -38,7 +38,7 @@ from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import AcceptedBug, Ledger
 from harness.outcome.words import accepted_lines, reason_lines, result_line
-from harness.plan.bundled import LARGE, RENAMED
+from harness.plan.bundled import LARGE
 from harness.plan.campaign import Campaign, read_campaign
 from harness.run.execution import execute
 from harness.run.target import read_replay, where_to
@@ -71,7 +71,6 @@ SEEDS_EMBEDDED = 2
 """A simulated run of the public `Mesh` takes seconds, because it has real transports."""
 ITEMS_MAX = 20
 """The most items for one campaign over one transport.  If there are more seeds, each item runs several."""
-_TRANSPORT = re.compile(r"\[(?:quic|tcp)\b")
 _SEEDS = re.compile(r"\[(?:[a-z]+-)?(\d{1,18})(?:-(\d{1,18}))?\]$")
 
 
@@ -245,8 +244,7 @@ class CampaignFile(pytest.File):
     def collect(self) -> Iterator[pytest.Item]:
         """Yield an item for each batch of seeds.  On real nodes, each transport has its own items.
 
-        The names of a user's items have the transport only if there are several.  Until 0.7.0 they always had it, so a
-        node id with a transport, or `-k`, still selects the item.
+        The names of a user's items have the transport only if there are several.
 
         With --knhk-replay, yield one item.
         """
@@ -261,7 +259,6 @@ class CampaignFile(pytest.File):
             raise self.CollectError(plain(str(error))) from None
         for marker in sorted(markers(campaign)):
             self.add_marker(marker)
-        self.extra_keyword_matches.update(old for old, new in RENAMED.items() if new == name)  # for -k
         if option("--knhk-replay"):
             yield ReplayItem.from_parent(self, name=plain(name))
             return
@@ -271,22 +268,15 @@ class CampaignFile(pytest.File):
         if embedded.is_embedded(self.path):  # the seed draws the transport
             count, transports = min(count, SEEDS_EMBEDDED), (None,)
         has_choice = where.subject.kind.contract and len(transports) > 1
-        shows_transport = where.subject.file is None or has_choice or self._is_named_with_transport()
+        shows_transport = where.subject.file is None or has_choice
         for transport in transports if shows_transport else transports[:1]:
             for seeds in self._batches(count):
                 label = transport if shows_transport else None
                 title = plain(_title(name, label, seeds))
                 nodeid = f"{self.nodeid}::{title}"  # without it, --lf of pytest 9.2 misreads the bracket
-                item = CampaignItem.from_parent(
+                yield CampaignItem.from_parent(
                     self, name=title, nodeid=nodeid, transport=transport, label=label, seeds=seeds
                 )
-                if not shows_transport:
-                    item.extra_keyword_matches.update(_title(name, released, seeds) for released in transports)
-                yield item
-
-    def _is_named_with_transport(self) -> bool:
-        names = self._names_in([*self._selected_ids(), *(self.config.getoption("deselect") or ())])
-        return any(map(_TRANSPORT.search, names))
 
     def _batches(self, count: int) -> list[range]:
         """Return the seeds of each item: first the seeds of the options, then the seeds in node ids."""
@@ -298,19 +288,15 @@ class CampaignFile(pytest.File):
 
     def _named(self) -> Iterator[range]:
         """Yield the seeds in pytest node ids, so that such an item can run again without further options."""
-        for name in self._names_in(self._selected_ids()):
+        for name in self._selected_names():
             if found := _SEEDS.search(name):
                 yield range(int(found[1]), int(found[2] or found[1]) + 1)
 
-    def _selected_ids(self) -> list[str]:
-        """Return the node ids of the command line, and with --lf or --ff those of the tests that failed last."""
-        ids = list(self.config.args)
+    def _selected_names(self) -> list[str]:
+        """Return the names of this file's items on the command line, and with --lf or --ff those that failed last."""
+        node_ids = list(self.config.args)
         if self.config.getoption("lf", False) or self.config.getoption("failedfirst", False):
-            ids += self.config.cache.get("cache/lastfailed", {})
-        return ids
-
-    def _names_in(self, node_ids: Iterable[str]) -> list[str]:
-        """Return the item's name from each node id that is about this file."""
+            node_ids += self.config.cache.get("cache/lastfailed", {})
         parts = (node_id.partition("::") for node_id in node_ids)
         return [name for file, _, name in parts if Path(file).name == self.path.name]
 

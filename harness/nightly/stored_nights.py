@@ -1,7 +1,4 @@
-"""The folder of nightly runs: a line in nights.jsonl for each, and the stores of the latest.
-
-A campaign that was renamed is read with today's name, so that its trends and open failures go on.
-"""
+"""The folder of nightly runs: a line in nights.jsonl for each, and the stores of the latest."""
 
 from __future__ import annotations
 
@@ -17,10 +14,10 @@ from harness.nightly.record import NIGHTS, Night, Part
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
 from harness.outcome.words import reason_lines
-from harness.plan.bundled import RENAMED, current_name
 from harness.plan.reading import append_line, read_lines
 from harness.support.errors import BadInput
 
+RENAMED = {"the-order": "acceptance"}
 STORES_KEPT = 7
 """So many stores of earlier nights are kept.  The lines of all nights stay."""
 
@@ -80,7 +77,7 @@ def _with_current_names(night: Night) -> Night:
 
 def _current_places(places: dict[str, tuple[str, str]]) -> dict[str, tuple[str, str]]:
     return {
-        _current_fingerprint(failure): (current_name(campaign), backend)
+        _current_fingerprint(failure): (RENAMED.get(campaign, campaign), backend)
         for failure, (campaign, backend) in places.items()
     }
 
@@ -88,7 +85,7 @@ def _current_places(places: dict[str, tuple[str, str]]) -> dict[str, tuple[str, 
 def _current_fingerprint(failure: str) -> str:
     """The stored fingerprint of a run without an anomaly begins with its campaign: "CAMPAIGN: unknown, ..."."""
     campaign, separator, rest = failure.partition(": ")
-    return f"{current_name(campaign)}{separator}{rest}"
+    return f"{RENAMED.get(campaign, campaign)}{separator}{rest}"
 
 
 def _current_figure(name: str) -> str:

@@ -5,7 +5,7 @@ import json
 import pytest
 
 import knhk
-from harness.cli import main
+from harness.cli.parser import main
 from harness.support.errors import BadInput
 from tests.harness.aio.programs_here import ACTIONS, a_program, run_alone
 

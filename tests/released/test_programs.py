@@ -12,7 +12,7 @@ from xml.etree import ElementTree
 import pytest
 
 from harness.backends.docker.engine import problem_here
-from harness.cli import main
+from harness.cli.parser import main
 from harness.nightly.stored_nights import read_nights
 from harness.plan.stored_plan import read_plan
 from harness.report.write import write_report

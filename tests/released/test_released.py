@@ -1,26 +1,19 @@
-"""What a release offered still works.  Each folder has a release's surface, and may have files that it wrote."""
+"""The files that each release wrote still open, and give their verdicts."""
 
 import json
 import re
-import subprocess
-import sys
-from importlib import import_module
-from pathlib import Path
 
 import pytest
 
 from harness.backends.local.ports import free_ports
-from harness.cli import main
-from harness.plan.bundled import bundled, campaign_file
+from harness.cli.parser import main
 from harness.report.stored import first_anomaly, read_run
 from harness.report.write import write_report
-from harness.subject import read_subject
-from knhk_moved import MODULES
+from harness.subjects.subject import read_subject
 from tests.further_cases import nightly
-from tests.node_process import ROOT, Node
+from tests.node_process import Node
 from tests.released.stored_files import (
     FIRST,
-    HERE,
     SECOND,
     THIRD,
     V0_3,
@@ -33,20 +26,11 @@ from tests.released.stored_files import (
     program,
     unpack,
 )
-from tests.released.surface import by_place, calls, commands, imports, module_paths, tables
-from tests.test_repository import plant
 
-RELEASES = sorted(surface.parent.name for surface in HERE.glob("*/surface.txt"))
-OPTIONAL_LIBRARIES = ("fastapi",)  # only a benchmark needs it
 ADDRESS = r"(?<=127\.0\.0\.1:)\d+"
 SHORT_CUT_HASHES = {V0_3: "af6af8974e60", V0_4: "af6af8974e60"}
 """The plans of later releases have echoes, whose bytes have changed."""
 each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8])
-
-
-def pinned(release):
-    lines = (line.partition(":") for line in (HERE / release / "surface.txt").read_text().splitlines())
-    return {place: set(names.split()) for place, _, names in lines}
 
 
 @pytest.fixture
@@ -54,75 +38,6 @@ def files(release, tmp_path, monkeypatch):
     unpack(release, tmp_path)
     monkeypatch.chdir(tmp_path)
     return tmp_path
-
-
-@pytest.mark.parametrize("release", RELEASES)
-def test_commands_flags_keys_arguments_and_defaults_stay(release):
-    today = by_place(*commands(ROOT), *tables(), *calls())
-    offered = {place: names for place, names in pinned(release).items() if not place.startswith("import ")}
-    assert [(place, name) for place, names in offered.items() for name in names - today.get(place, set())] == []
-
-
-def test_a_release_pins_only_the_imports_that_the_manual_names():
-    pinned_imports = set(dict(imports("from checkers.laws import Mesh")))
-    assert pinned_imports == {"import knhk", "import knhk_mesh", "import checkers.laws"}
-
-
-def lost_imports(release):
-    """Yield a module with each name that it has lost, or with None if the module is gone."""
-    for place, names in pinned(release).items():
-        if place.startswith("import "):
-            path = place.removeprefix("import ")
-            try:
-                module = import_module(path)
-            except ModuleNotFoundError as error:
-                if error.name not in OPTIONAL_LIBRARIES:
-                    yield path, None
-            else:
-                yield from ((path, name) for name in sorted(names) if not hasattr(module, name))
-
-
-@pytest.mark.smoke
-@pytest.mark.parametrize("release", [release for release in RELEASES if release != FIRST])
-def test_every_module_and_public_name_can_still_be_imported(release):
-    assert list(lost_imports(release)) == []
-
-
-def test_a_module_that_has_moved_without_its_line_is_found(monkeypatch):
-    old = "harness.backends.simulator.aio.channel"
-    monkeypatch.delitem(MODULES, old)
-    monkeypatch.delitem(sys.modules, old, raising=False)
-    assert list(lost_imports(V0_3)) == [(old, None)]
-
-
-def test_a_release_pins_the_path_of_each_module(tmp_path):
-    plant(tmp_path, dict.fromkeys(("knhk_moved.py", "harness/run/__init__.py", "harness/run/store.py"), ""))
-    assert set(dict(module_paths(tmp_path))) == {"import knhk_moved", "import harness.run", "import harness.run.store"}
-
-
-def test_the_changelog_names_exactly_the_lost_imports_of_the_first_release():
-    notes = (ROOT / "CHANGELOG.md").read_text().partition("So these classes are gone:")[2]
-    classes = re.findall(r"`(\w+)`", notes.partition("|")[0])
-    named = {("checkers" + re.sub("([A-Z])", r"_\1", name).lower().replace("_", ".", 1), name) for name in classes}
-    for path, names in re.findall(r"^\| `([\w.]+)` \| (.*) \|$", notes, re.MULTILINE):
-        named |= {(path, name) for name in re.findall(r"`(\w+)`", names) or [None]}
-    assert set(lost_imports(FIRST)) == named
-
-
-def test_a_path_without_the_topic_names_the_bundled_campaign(tmp_path):
-    for name in pinned(FIRST)["campaigns"]:
-        assert campaign_file(Path(f"harness/campaigns/{name}.toml")) == bundled()[name]
-    own = tmp_path / "harness/campaigns/halves.toml"
-    own.parent.mkdir(parents=True)
-    own.touch()
-    for path in (own, Path("campaigns/halves.toml")):
-        assert campaign_file(path) == path
-
-
-def test_pytest_takes_a_path_without_the_topic():
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "harness/campaigns/halves.toml"]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120)
-    assert done.returncode == 0 and "halves.toml::" in done.stdout
 
 
 @each_release_with_files

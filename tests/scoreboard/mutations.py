@@ -165,7 +165,7 @@ def _exit_code(checkout: Path, mutation: Mutation, arguments: Sequence[str]) -> 
     with TemporaryDirectory() as scratch:
         folder = linked_copy(checkout, Path(scratch, "checkout"))
         replace_in(folder / mutation.file, [(mutation.old, mutation.new)])
-        environment = os.environ | {"PYTHONPATH": str(folder)}
+        environment = os.environ | {"PYTHONPATH": f"{folder}{os.pathsep}{folder / 'api'}"}
         command = [sys.executable, *arguments]
         try:
             return subprocess.run(command, cwd=folder, env=environment, capture_output=True, timeout=TESTS_S).returncode

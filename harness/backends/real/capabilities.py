@@ -16,7 +16,7 @@ from faults.kinds.upgrade import Upgrade
 from harness.backends.real.handlers import HANDLERS
 from harness.backends.real.relay_toxics import CAPABILITIES as LINK_CAPABILITIES
 from harness.backends.real.relay_toxics import is_shaped
-from harness.backends.support import DAMAGE, Support, possible, support_of
+from harness.backends.support import DAMAGE, Support, support_of
 from harness.node import FRAME_BYTES_MAX
 from harness.plan.network import ordinary_link
 from harness.plan.plan import Plan, link_limit, nodes_under
@@ -65,11 +65,6 @@ def real_support(backend: str, plan: Plan, subject: Subject, more: Iterable[str]
 def wrong_wiring_reason(backend: str, wiring: str) -> str:
     """Return the reason against a capability that needs another value of the cluster's `wiring`."""
     return f'the {backend} backend has {{faults}} only with wiring = "{wiring}"'
-
-
-def capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
-    """Return the capabilities of the local backend for this plan and subject.  Release 0.1.0 offered this function."""
-    return possible(real_support("local", plan, subject, ("trigger",), {}))
 
 
 def subject_versions(plan: Plan, subject: Subject) -> list[Subject]:

@@ -25,7 +25,7 @@ from harness.backends.dns.service import why_not_ready
 from harness.backends.registry import BACKENDS
 from harness.backends.support import Support
 from harness.fit.fit import RunTarget, plan_for, transports_for
-from harness.fit.runnable.abilities import capability_obstacles, skipped_faults, support_by_kind
+from harness.fit.runnable.abilities import capability_obstacles, support_by_kind
 from harness.plan.campaign import Campaign, read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
@@ -123,8 +123,3 @@ def situations_for(campaign: Campaign, target: RunTarget) -> tuple[str, ...]:
     if reason_against["wipe"] or not target.subject.survives_wipes(target.subject.types):
         impossible.add("killed-after-wipe")
     return tuple(name for name in campaign.requires.situations if name not in impossible)
-
-
-def lacking(plan: Plan, backend: str, subject: Subject = REFERENCE) -> tuple[list[str], list[tuple[PlannedFault, str]]]:
-    """Return the obstacles and the skipped faults together.  Kept only because an earlier release offered it."""
-    return plan_obstacles(plan, backend, subject), skipped_faults(plan, backend, subject)

@@ -15,7 +15,7 @@ test runs the plan several times.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from itertools import count
@@ -33,7 +33,7 @@ from harness.fit.fit import SIMULATOR, RunTarget
 from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.reading import read_bytes
 from harness.project import Project, find_project, project_of_file
-from harness.run.execution import Result, execute, store_outcome
+from harness.run.execution import execute, store_outcome
 from harness.run.records.store import HISTORY, PLAN, VERDICT, RunDirectory, read_verdict, safe_name
 from harness.run.target import NOT_FIXED, predates_corrections, read_replay, where_to
 from harness.search.known_bugs.accepted import AcceptedBugs
@@ -300,22 +300,6 @@ def retest_entry(entry: CorpusEntry, path: Path, where: RunTarget, accepted: Acc
         accepted.bugs.setdefault(entry_name(path), entry)  # it is missing if --subject names another subject
         return accepted.retest(entry_name(path), where)
     return retest(entry, where, partial(accepted.accepts, where=where), among=among)
-
-
-def relapse(
-    entry: CorpusEntry,
-    where: RunTarget = SIMULATOR,
-    store: Path | None = None,
-    shown: Callable[[Result], None] | None = None,
-) -> list[str]:
-    """Test a known bug.  Return no lines if it is gone, and otherwise an explanation.  This is a released function.
-
-    If a run reproduces the bug, `shown` is called with it.  For `store`, see `retest_lines`.
-    """
-    result = retest(entry, where)
-    if result.state == "shows" and result.run is not None and shown is not None:
-        shown(result.run)
-    return retest_lines(entry, result, store)
 
 
 def retest_lines(entry: CorpusEntry, result: Retest, store: Path | None = None) -> list[str]:

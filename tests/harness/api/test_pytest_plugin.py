@@ -71,13 +71,10 @@ def test_a_campaign_that_goes_as_expected_passes(run):
     [
         ("", [], ["halves[0]", "halves[1]"]),
         ("halves.toml::halves[1]", [], ["halves[1]"]),
-        ("halves.toml::halves[quic-1]", [], ["halves[quic-1]"]),
-        ("halves.toml::halves[quic-7]", [], ["halves[quic-7]"]),
-        ("", ["-k", "halves[quic-1]"], ["halves[1]"]),
-        ("", ["--deselect", "campaigns/halves.toml::halves[quic-1]"], ["halves[quic-0]"]),
+        ("", ["-k", "halves[1]"], ["halves[1]"]),
     ],
 )
-def test_a_server_has_no_transport_in_its_names_and_released_ids_still_select(run, tmp_path, named, options, names):
+def test_a_server_has_no_transport_in_its_names(run, tmp_path, named, options, names):
     (tmp_path / "adapter.py").write_text("def command(node): ...\nclass Client: ...")
     (tmp_path / "subject.toml").write_text('name = "server"\nadapter = "adapter.py"\ntypes = ["gset"]')
     options = [*options, f"--knhk-subject={tmp_path}/subject.toml", "--knhk-seeds=2", "--collect-only", "-q"]

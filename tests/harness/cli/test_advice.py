@@ -98,7 +98,7 @@ def test_each_advised_command_is_parsed():
 def test_each_advised_option_exists():
     advised = {option for text in messages() for option in OPTION.findall(text)}
     known = {option for parser in subcommands().values() for option in parser._option_string_actions}
-    known |= set(re.findall(r"--knhk-[a-z-]+", (ROOT / "knhk_pytest.py").read_text()))
+    known |= set(re.findall(r"--knhk-[a-z-]+", (ROOT / "api/knhk_pytest.py").read_text()))
     assert len(advised) > 8 and advised - known - NOT_OURS == set()
 
 

@@ -14,7 +14,7 @@ from harness.backends.local.processes import started_at
 from harness.explain.render import failing_anomalies
 from harness.run.records.store import read_verdict
 from harness.run.target import where_to
-from harness.search.known_bugs.corpus import CorpusEntry, relapse
+from harness.search.known_bugs.corpus import CorpusEntry, retest, retest_lines
 from harness.support.errors import BadInput
 from tests.further_cases import nightly
 from tests.harness.backends.test_real_churn import anomalies, proofs
@@ -151,5 +151,5 @@ def test_a_failure_of_servers_is_shrunk_on_servers(tmp_path):
     assert small.history.header.backend == "local" and (small.path / "history.jsonl").is_file()
 
     entry = CorpusEntry("invents -1", failing_anomalies(small.verdict), small.plan, backend="local")
-    lines = relapse(entry, where_to("local", tmp_path / "subject.toml"), tmp_path / "again")
+    lines = retest_lines(entry, retest(entry, where_to("local", tmp_path / "subject.toml")), tmp_path / "again")
     assert read_verdict(Path(lines[-1].removeprefix("run: "))).validity == "invalid", "a real relapse is stored"

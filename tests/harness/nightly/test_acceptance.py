@@ -12,7 +12,7 @@ from harness.cli.parser import main
 from harness.embedded_mesh.places import SUBJECT
 from harness.nightly import acceptance, night, night_sweeps, stored_nights
 from harness.nightly.record import NIGHTS, Night, Part
-from harness.plan.bundled import CAMPAIGNS, bundled, campaign_file
+from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.reading import append_line
 from harness.plan.stored_plan import read_plan
@@ -142,13 +142,6 @@ def test_the_bundled_acceptance_test_has_all_its_parts():
     assert {type(fault).__name__ for fault in campaign.faults} == {"LinkSpec", "ByzantineSpec", "CutSpec"}
     assert {check.name for check in campaign.checks} >= {"convergence", "quorum", "accountability", "ticks"}
     assert set(campaign.cluster.transports) == set(acceptance.LINKS)
-
-
-@pytest.mark.parametrize(
-    "named", ["the-order", CAMPAIGNS / "measurements/the-order.toml", CAMPAIGNS / "the-order.toml"]
-)
-def test_the_old_name_and_paths_lead_to_the_acceptance_test(named):
-    assert campaign_file(Path(named)) == bundled()["acceptance"]
 
 
 def test_trends_and_open_failures_go_on_under_the_new_name(tmp_path):

@@ -39,9 +39,14 @@ def test_the_entry_of_the_stalled_catch_up_shows_its_bug():
     assert done.returncode == 1 and "a known bug shows" in done.stdout, done.stdout
 
 
+def retested(path):
+    entry = corpus.read_entry(path)
+    return corpus.retest_lines(entry, corpus.retest(entry, corpus.SIMULATOR))
+
+
 def test_the_mesh_has_none_of_the_known_bugs():
     paths = sorted(corpus.CORPUS.glob("*.json"))
-    assert paths and [corpus.relapse(corpus.read_entry(path)) for path in paths] == [[]] * len(paths)
+    assert paths and [retested(path) for path in paths] == [[]] * len(paths)
 
 
 def test_known_bugs_run_before_the_campaigns():
@@ -58,8 +63,8 @@ def test_the_smallest_schedule_of_a_run_is_kept_once(registers, monkeypatch, tmp
         run = str(tmp_path / "registers" / "latest")
         assert main(["keep", run, "The last write to arrive won."]) == 0
         (path,) = corpus.CORPUS.glob("*.json")
-        assert "a known bug shows: The last write to arrive won." in corpus.relapse(corpus.read_entry(path))
-    assert corpus.relapse(corpus.read_entry(path)) == []
+        assert "a known bug shows: The last write to arrive won." in retested(path)
+    assert retested(path) == []
     assert main(["keep", run, "Again."]) == 64 and "is there already" in capsys.readouterr().err
     assert main(["keep", str(tmp_path / "corpus"), "Nothing."]) == 64 and "is no failed run" in capsys.readouterr().err
 

@@ -58,6 +58,7 @@ def test_replays_are_counted_and_decide_the_number_of_runs(runs, tmp_path):
 )
 def test_each_run_must_pass(runs, letters, said):
     runs += letters
-    lines = corpus.relapse(replace(REAL, replays=5, shown=5), corpus.where_to("local", None))
+    entry = replace(REAL, replays=5, shown=5)
+    lines = corpus.retest_lines(entry, corpus.retest(entry, corpus.where_to("local", None)))
     assert not runs
     assert said in lines[0] if said else not lines

@@ -40,9 +40,7 @@ if TYPE_CHECKING:
     from harness.api.cluster import Cluster
 
 CAMPAIGN_DIRECTORY = "campaigns"
-PACKAGES = tuple(knhk_hidden.PACKAGES)
-HOME = Path(__file__).resolve().parent
-CORPUS = HOME / "harness" / "corpus"
+CORPUS_DIRECTORY = "corpus"
 MARKERS = {
     "byzantine": "campaigns with Byzantine nodes",
     "clocks": "campaigns with wrong wall clocks",
@@ -269,7 +267,7 @@ def _is_ours(path: Path, parent: pytest.Collector) -> bool:
                 return True
     named = parent.session.isinitpath(path)
     if path.suffix == ".json":
-        head = _head(path) if named or path.parent.name == CORPUS.name else b""
+        head = _head(path) if named or path.parent.name == CORPUS_DIRECTORY else b""
         return all(key in head for key in (b'"bug"', b'"anomalies"', b'"plan"'))
     if named or CAMPAIGN_DIRECTORY not in path.parent.parts[-2:]:
         return named

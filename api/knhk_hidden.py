@@ -31,11 +31,13 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Literal
 
-PACKAGES = {"checkers": "compose.py", "faults": "grudges.py", "harness": "moved.py", "knhk_mesh": "effects.py"}
-"""Each package, with a file by which it is known."""
+PACKAGES = {"checkers": "compose.py", "faults": "grudges.py", "harness": "embedded_mesh", "knhk_mesh": "effects.py"}
+"""Each package, with a file or folder by which it is known."""
 SHARED = ("checkers", "faults", "harness")
 """The names that a user may have chosen, too."""
-HOME = Path(__file__).resolve().parent
+_HERE = Path(__file__).resolve().parent
+HOME = _HERE if (_HERE / "knhk_mesh").is_dir() else _HERE.parent
+"""The folder with our packages.  An installation has this module there, too, and a checkout has it in api/."""
 
 Side = Literal["ours", "user"]
 _sides: dict[str, Side] = dict.fromkeys(SHARED, "ours")
@@ -57,7 +59,7 @@ def hidden_package(*directories: Path) -> str | None:
             found = [Path(folder, "__init__.py") for folder in spec.submodule_search_locations or ()]
         candidates = (path for place in directories for path in (place / name / "__init__.py", place / f"{name}.py"))
         for path in (*found, *filter(Path.is_file, candidates)):
-            if path.name != "__init__.py" or not path.with_name(known_by).is_file():
+            if path.name != "__init__.py" or not path.with_name(known_by).exists():
                 shown = path if path.exists() else path.parent
                 return (
                     f"knhk-harness has a package {name}, too, and {shown} hides it: `import knhk` and the fixture"
@@ -170,7 +172,7 @@ def _is_ours(spec: ModuleSpec | None) -> bool:
     if spec is None or not spec.origin:
         return False
     origin = Path(spec.origin)
-    return origin.name == "__init__.py" and origin.with_name(PACKAGES[spec.name]).is_file()
+    return origin.name == "__init__.py" and origin.with_name(PACKAGES[spec.name]).exists()
 
 
 def _is_imported_as_ours(name: str) -> bool:
