@@ -23,7 +23,7 @@ MISSING := $(shell test -x $(VENV_PYTHON) || echo environment)
 MOVED := $(shell test "$$(cat $(VENV)/.checkout 2>/dev/null)" = "$$(pwd -P)" || echo moved)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated embedded handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance containers docker toxiproxy test test-all test-times check lint types layers branches format docs clean environment moved
+.PHONY: help setup campaign simulated embedded handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance containers docker toxiproxy test test-all test-times check lint types layers branches releases format docs clean environment moved
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -151,7 +151,7 @@ test-times: $(INSTALLED)-test toxiproxy ## measure which tests are slow, and lis
 	$(RUN_TESTS) $(ONE_WORKER_A_CORE) --record-slow --part quick --part slow $(ARGS)
 	$(if $(ARGS),,$(RUN_TESTS) $(ONE_WORKER_A_CORE) --record-slow --part quick)
 
-check: lint types layers branches ## lint, format, types and contracts; make -k check shows all
+check: lint types layers branches releases ## lint, format, types and contracts; make -k check shows all
 
 lint: $(INSTALLED)-check
 	$(VENV_PYTHON) -m ruff check .
@@ -165,6 +165,9 @@ layers: $(INSTALLED)-check
 
 branches: $(INSTALLED)-check
 	$(VENV_PYTHON) tests/branches.py
+
+releases: $(INSTALLED)-check
+	$(VENV_PYTHON) tests/releases.py
 
 format: $(INSTALLED)-check ## rewrite the code as `make check` wants it
 	$(VENV_PYTHON) -m ruff check --fix --exit-zero .

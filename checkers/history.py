@@ -181,8 +181,9 @@ from typing import Annotated, Any, BinaryIO, Literal, TextIO
 
 import msgspec
 from msgspec import Meta
-from msgspec.structs import force_setattr
+from msgspec.structs import force_setattr, replace
 
+from checkers import old_histories
 from checkers.effects import Effects, effects_of
 
 HISTORY_FORMAT = 1
@@ -724,7 +725,9 @@ def _header(lines: Iterator[tuple[int, bytes]], path: Path) -> Header:
     if header.format not in (HISTORY_FORMAT, BLOCKS_FORMAT):
         known = f"{HISTORY_FORMAT} and {BLOCKS_FORMAT}"
         raise HistoryError(f"{path.name}: line 1: format {header.format}, this reader knows {known}")
-    return header
+    if header.subject is None and old_histories.is_of_reference_mesh(header.plan, header.backend, header.capabilities):
+        header = replace(header, subject=SubjectEntry(old_histories.REFERENCE_MESH))
+    return replace(header, versions=old_histories.with_kernel(header.versions))
 
 
 class _Strings:

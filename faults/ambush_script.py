@@ -75,7 +75,7 @@ class ViewChange(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     further_breaks: Count = 0
     """The rounds of so many next leaders are broken off too, each before other witnesses."""
     learns_after: bool = True
-    """The time after the scene counts as calm.  Only stored plans have this: its timeouts can pass for proposals."""
+    """Whether the time after the scene counts as calm.  Its timeouts can then pass for proposals."""
 
 
 class Trap(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):

@@ -18,7 +18,6 @@ the timeout is SILENT_ROUNDS, because every peer sends a hello once in HELLO_ROU
     cache_bytes                  the encoded bytes of old commits, votes and certificates that stay in memory
     forget_after                 a discovered peer that was silent for this time is forgotten (`discovery.absence`)
 
-With a `probe_sample` of 0, as in stored plans of earlier releases, a node without a roster is always healthy.
 """
 
 from __future__ import annotations
@@ -146,7 +145,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
         _require(
             self.probe_misses >= 2, "probe_misses", "is at least 2: with 1 every round trip would be a false alarm"
         )
-        _require(self.probe_sample >= 0, "probe_sample", "is at least 0")
+        _require(self.probe_sample >= 1, "probe_sample", "is at least 1")
         probing = self.probe_interval_ns
         _require(probing == 0 or probing >= MILLISECOND, "probe_interval_ns", "is 0, or at least a millisecond")
         _require(set(self.observe) <= set(OBSERVATIONS), "observe", f"names some of {', '.join(OBSERVATIONS)}")

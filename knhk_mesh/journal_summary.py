@@ -40,7 +40,7 @@ class JournalSummary:
             self._add_early_certificate(record)
 
     def _add_early_certificate(self, record: Record) -> None:
-        """Until 0.7.0 a journal had no roster.  `RosterHistory` guesses it from the signers, and from the last ones."""
+        """If a journal has no roster, `RosterHistory` guesses it from the signers, and from the last ones."""
         certificate = msgspec.msgpack.decode(record.data, type=Certificate)
         signers = (epoch_of(certificate.statement), *(voter for voter, _ in certificate.votes))
         self._records.pop(signers, None)

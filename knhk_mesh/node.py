@@ -158,7 +158,7 @@ class Node:
         )
         self._output = OutputCommit()
         self._sample: ProbeSample | None = None
-        if config.probe_sample and config.probe_interval_ns:
+        if config.probe_interval_ns:
             self._sample = ProbeSample(
                 self.registry,
                 size=config.probe_sample,
@@ -212,8 +212,7 @@ class Node:
             self.replica, self.registry, outbox, self.discovery, peer_timeout_ns=config.peer_timeout_ns
         )
         self.outbox = outbox
-        needs_probes = config.probe_sample or config.roster or config.strategy != "random"
-        self._probing = bool(config.probe_interval_ns and needs_probes)
+        self._probing = bool(config.probe_interval_ns)
         self._next_probe = 0
         self._picked: list[list[str]] = []
         self._gated: set[int] = set()

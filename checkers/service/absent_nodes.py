@@ -77,7 +77,7 @@ def fell_silent(evidence: Evidence, action: str, tries: Sequence[Operation]) -> 
 
 
 def have_had_their_time(evidence: Evidence, requests: Sequence[Operation], nodes: Collection[int]) -> bool:
-    """Whether the harness has asked these nodes until the deadline.  Earlier releases did not wait for such nodes."""
+    """Whether the harness has asked these nodes until the deadline."""
     heal = next((phase.t for _, phase in evidence.phases if phase.phase == "heal"), 0)
     counts = Counter(op.node for op in requests)
     return evidence.end >= heal + evidence.header.deadline.total_ns and all(counts[node] >= TRIES_MIN for node in nodes)

@@ -12,6 +12,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.history import Header
+from checkers.old_histories import allows_any_exception
 from checkers.service.commands import TYPE as TEST_COMMANDS
 from checkers.service.errors import ERRORS_MIN, LARGE_SHARE, frequent_errors, is_error
 from checkers.service.lateness import TIME_OUTS
@@ -38,13 +39,9 @@ def calm_requests(evidence: Evidence) -> list[Operation]:
 
 
 def plan_allows_errors(header: Header) -> bool:
-    """Whether the plan is from before version 0.7.0, when an adapter could raise any exception in place of a refusal.
-
-    Each later plan for a subject file has `subject_keys`.
-    """
+    """Whether the adapter of this run could raise any exception in place of a refusal."""
     has_file = header.subject is not None and bool(header.subject.file)
-    repeats_load = (header.plan.get("recovery") or {}).get("repeats_load")
-    return has_file and "campaign" in header.plan and "subject_keys" not in header.plan and not repeats_load
+    return has_file and allows_any_exception(header.plan)
 
 
 def too_many_errors(calm: list[Operation]) -> Iterator[str]:

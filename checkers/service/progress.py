@@ -9,8 +9,7 @@ This checker is never invalid, because a correct system may refuse under faults.
       raised, or it was tried ten times.  A `cas`, or an action of a user's workload, may be refused throughout one run,
       but not throughout a sweep.
     - Before the first fault, a fifth of all requests, or of those with one action, ended in exceptions or timeouts.
-      This needs at least ten such requests.  Errors of a node that is still starting do not count.  For a stored
-      plan from before version 0.7.0, this is only a note.
+      This needs at least ten such requests.  Errors of a node that is still starting do not count.
     - Most planned operations never began, because their clients were still waiting.
 
 Cannot see: a stall of the writes while reads go on (see `availability`).

@@ -35,9 +35,8 @@ Cannot see: a node to which the load sent no such request; a single node that ta
 `example`.
 
 For maintainers: The writes come after the final reads, because a new write could repair or hide what the faults have
-broken.  If no node answers a final read, only outside load makes that unknown.  A plan older than
-`recovery.reads_new_writes` does not show whether new writes spread.  See `evidence.serving`, `evidence.stuck`,
-`absent_nodes`, `new_writes`, `repeated_load`, `lasting_refusals` and `workers`.
+broken.  If no node answers a final read, only outside load makes that unknown.  See `evidence.serving`,
+`evidence.stuck`, `absent_nodes`, `new_writes`, `repeated_load`, `lasting_refusals` and `workers`.
 
 Complexity: O(1) an operation.
 """
@@ -56,6 +55,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import Serving
 from checkers.evidence.spans import FOREVER, Span
+from checkers.old_histories import reads_new_writes, repeats_load
 from checkers.service import repeated_load
 from checkers.service.absent_nodes import fell_silent, have_had_their_time, never_served, never_started
 from checkers.service.errors import frequent_errors, is_error
@@ -202,7 +202,7 @@ def _unserved(evidence: Evidence) -> Iterator[_Finding]:
             others = nodes({op.node for op in tries if op.ok})
             yield _absence(evidence, failed, f"no {action} succeeded on {nodes(absent)}", f"it did on {others}")
             named |= absent
-        if _repeats_load(evidence) and not name and (silent := fell_silent(evidence, action, tries) - named):
+        if repeats_load(evidence.header.plan) and not name and (silent := fell_silent(evidence, action, tries) - named):
             failed = [op for op in tries if op.node in silent]
             yield _absence(evidence, failed, f"{nodes(silent)} answered no {action}", "other nodes do")
             named |= silent
@@ -243,7 +243,7 @@ def late_requests(evidence: Evidence) -> Iterator[Operation]:
     """
     timeout_ns = evidence.header.plan.get("operation_timeout_ns", FOREVER)
     has_timed_out = False
-    for op in evidence.recovery if _repeats_load(evidence) else ():
+    for op in evidence.recovery if repeats_load(evidence.header.plan) else ():
         if op.ok and has_timed_out and op.end_ns - op.start_ns > CLEARLY_LATE * timeout_ns:
             yield op
         has_timed_out |= op.complete.error == client_errors.TIME_OUT
@@ -270,11 +270,6 @@ def _late_answers(evidence: Evidence) -> Iterator[str]:
             f"{min(ceil(2 * took_ns / 1e9), TIMEOUT_S_MAX)} in the subject file"
         )
         return
-
-
-def _repeats_load(evidence: Evidence) -> bool:
-    """In an older plan, the harness has asked less, and has not waited as long."""
-    return bool((evidence.header.plan.get("recovery") or {}).get("repeats_load"))
 
 
 def _lasting_errors(evidence: Evidence) -> Iterator[str | Doubt]:
@@ -343,7 +338,7 @@ def _late_final_reads(evidence: Evidence, tries: list[Operation]) -> list[Operat
 
 
 def _behind(evidence: Evidence) -> Iterator[_Finding]:
-    if not (evidence.header.plan.get("recovery") or {}).get("reads_new_writes"):
+    if not reads_new_writes(evidence.header.plan):
         return
     for lag in lags(evidence):
         if lag.waited_ns < evidence.header.deadline.total_ns:

@@ -40,7 +40,7 @@ from checkers.words import counted, nodes
 
 NAME = "convergence"
 _EMPTY_STATUS = re.compile(r"; node \d+: (?=;|$)")
-"""Matches what version 0.1.0 wrote into a history for a node without a status."""
+"""Matches a node without a status in the note of the final phase."""
 
 
 class _Digest(NamedTuple):

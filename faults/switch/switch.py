@@ -67,8 +67,8 @@ class _Route:
 class Switch:
     """`ordinary` has the links that are slow or lossy without a fault.  Datagrams above the limit are dropped.
 
-    Without `own_macs`, all nodes have the MAC address of node 0.  `addresses` may give each node other addresses than
-    its usual one, such as "172.28.0.5/16".  All nodes reach each other, whatever their subnets are.
+    `addresses` may give each node other addresses than its usual one, such as "172.28.0.5/16".  All nodes reach each
+    other, whatever their subnets are.
     """
 
     def __init__(
@@ -77,13 +77,12 @@ class Switch:
         seed: int,
         ordinary: list[Link],
         datagram_bytes_max: int | None,
-        own_macs: bool = True,
         addresses: Sequence[Sequence[str]] = (),
     ) -> None:
         given = addresses or [[interface(node)] for node in range(nodes)]
         self._interfaces = [list(map(IPv4Interface, own)) for own in given]
         self._node_at = {own.ip.packed: node for node in range(nodes) for own in self._interfaces[node]}
-        self._macs = [mac_of(node if own_macs else 0) for node in range(nodes)]
+        self._macs = [mac_of(node) for node in range(nodes)]
         self._retired: set[bytes] = set()  # the addresses that nodes have left
         self._silent: set[int] = set()
         base = {edge: link for link in ordinary for edge in link.links}

@@ -22,7 +22,7 @@ from harness.cli.one_run import (
     run_in_store,
 )
 from harness.explain import probes
-from harness.explain.maelstrom_words import claim_text, words_of_run
+from harness.explain.maelstrom_words import words_of_run
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
 from harness.explain.summary import run_record
@@ -249,7 +249,7 @@ def show(path: Path, *, event: int | None) -> int:
     small = path / SMALLEST / HISTORY
     shown = small if small.is_file() else whole
     history, verdict = _judged(shown)
-    if shown == small and not failing_anomalies(verdict):  # earlier versions have stored such runs
+    if shown == small and not failing_anomalies(verdict):  # today's checkers may pass it
         shown = whole
         history, verdict = _judged(shown)
     header = history.header
@@ -265,7 +265,7 @@ def show(path: Path, *, event: int | None) -> int:
     is_smallest = shown.parent.name == SMALLEST and not shown.with_name(UNFINISHED).exists()
     packed = read_packed(shown.parent)
     is_smallest = is_smallest or (packed is not None and packed.is_shrunk)
-    say(f"the claim under test: {claim_text(header)}", "")
+    say(f"the claim under test: {header.plan.get('shows', '-')}", "")
     say(*explanation(history, verdict, messages=messages, is_smallest=is_smallest), "")
     if packed is not None:
         say(f"the page of this run: {shown.with_name(PAGE)}")

@@ -17,7 +17,7 @@ from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import Plan
 from harness.run.records.store import HISTORY, PLAN, find, safe_name, stamp
 from harness.run.stop_at import inspect_run, set_up_ns
-from harness.run.target import MAY_DIFFER, predates_corrections, read_replay
+from harness.run.target import MAY_DIFFER, may_have_other_trace, read_replay
 from harness.search.recheck import stored_history
 from harness.support import confined
 from harness.support.errors import EXIT_VALID, BadInput, require
@@ -47,7 +47,7 @@ def replay_at(path: Path, *, at: str, backend: str | None, subject: Path | None,
         raise BadInput(str(path), "", f"cannot run here: {'; '.join(obstacles)}")
     if instead is not None:
         say(instead)
-    if predates_corrections(plan, where):
+    if may_have_other_trace(plan, where):
         say(MAY_DIFFER)
 
     with _new_folder(store / safe_name(plan.campaign) / f"{stamp()}-{plan.seed}-at-{at_ns / 1e9:g}s") as folder:

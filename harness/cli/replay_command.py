@@ -32,7 +32,15 @@ from harness.run.programs.record import programs_on
 from harness.run.records.packed import read_packed
 from harness.run.records.store import HISTORY, PLAN, RunDirectory, find, read_trace_hash, read_verdict, remove_run
 from harness.run.records.versions import changes_since
-from harness.run.target import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay, where_to
+from harness.run.target import (
+    MAY_DIFFER,
+    NOT_FIXED,
+    is_replayable,
+    may_have_other_trace,
+    predates_corrections,
+    read_replay,
+    where_to,
+)
 from harness.search.known_bugs import corpus
 from harness.search.known_bugs.corpus_entry import best_evidence, entry_from_run
 from harness.search.known_bugs.retest import Retest, retest, try_nearby
@@ -54,8 +62,7 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     if instead is not None:
         say(instead)
     run = _behind_link(find(path, PLAN).parent)
-    may_differ = predates_corrections(plan, where)
-    if may_differ:
+    if may_have_other_trace(plan, where):
         say(MAY_DIFFER)
     if is_of_probe(run):
         say(probes.NOTE)
@@ -99,7 +106,7 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
             proof.append(near.describe_nearby())
     remarks = [*_comparison(earlier, outcome, where), *proof]
     shown = failing_anomalies(outcome.verdict)
-    if not_fixed := [name for name in earlier if may_differ and name not in shown]:
+    if not_fixed := [name for name in earlier if predates_corrections(plan, where) and name not in shown]:
         remarks += [f"{name} {NOT_FIXED}" for name in not_fixed]
         more["not_fixed"] = not_fixed
     print_result(outcome, verbose=verbose, remarks=remarks)
@@ -233,7 +240,7 @@ def _other_trace(run: Path, kind: str) -> str:
 
 def _about_stored_trace(run: Path, trace_hash: str, where: RunTarget, *, has_other_builds: bool) -> str | None:
     stored_hash, changes = read_trace_hash(run), _changes_since(run)
-    if stored_hash is None:  # the run was valid, or is older than 0.7.0
+    if stored_hash is None:  # as for a valid run
         may_differ = changes and not where.subject.kind.in_python
         return f"the trace may differ from that of the stored run: {changes}" if may_differ else None
     if stored_hash == trace_hash or (has_other_builds and not changes):  # each other build has its own line

@@ -66,7 +66,7 @@ def words_of_workload(name: str, objects: Iterable[str] = ()) -> MaelstromWords 
 
 
 def words_of_run(header: Header) -> MaelstromWords | None:
-    """Return None for any other subject, and for a run from before 0.5.0, whose header does not name the workload."""
+    """Return None unless the header names a workload of Maelstrom."""
     if header.subject is None or not header.subject.maelstrom:
         return None
     return words_of_workload(header.subject.maelstrom, (entry.name for entry in header.objects))
@@ -76,15 +76,6 @@ def anomaly_text(header: Header, message: str) -> str:
     """Return the message of an anomaly, in Maelstrom's words if the run is of such a program."""
     words = words_of_run(header)
     return words.in_text(message) if words else message
-
-
-def claim_text(header: Header) -> str:
-    """Return what the run's plan claims.  An older plan of a Maelstrom program speaks of our type, such as "gset"."""
-    claim: str = header.plan.get("shows", "-")
-    workload = NAMES.get(header.subject.maelstrom) if header.subject and header.subject.maelstrom else None
-    if workload is None or not workload.claim:
-        return claim
-    return claim.replace(f"each {workload.type} converges to the result of its acknowledged writes", workload.claim)
 
 
 def has_losses(record: Messages) -> bool:

@@ -197,7 +197,7 @@ def fingerprint(plan: Plan, verdict: Verdict) -> str:
     target = targets(anomalies, verdict)[0]
     if crashed := causes(verdict):
         return f"{target} ({crashed[0]})"
-    # Verdicts of version 0.1.0 have no cause, and its counted.jsonl has the name of the exception.
+    # A crash without a cause may still name its exception.
     crashes = [crash for result in verdict.results if result.checker == "crashes" for crash in result.anomalies]
     if crashes and "exception" in crashes[0].data:
         target += f" ({crashes[0].data['exception']})"

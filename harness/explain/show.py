@@ -28,6 +28,7 @@ from harness.explain.render import is_repeated
 from harness.explain.schedule import EVENTS_SHOWN, schedule_lines, size, targets
 from harness.explain.timeline import Row, event_row, event_rows, log_rows, merged, message_rows, row_lines, share_of_log
 from harness.plan.plan import Plan
+from harness.plan.stored_plan import plan_in_header
 from harness.run.records.log import read_log
 from harness.support.errors import BadInput
 
@@ -52,7 +53,7 @@ def explanation(
     found = {name: pair for name, pair in found.items() if not is_repeated(verdict, pair[1].name)}
     if history.header.plan:
         cited = [line for name in targets(list(found), verdict)[:1] for line in found[name][1].events]
-        yield from _schedule(msgspec.convert(history.header.plan, Plan), words, is_smallest, cited, messages)
+        yield from _schedule(plan_in_header(history.header.plan), words, is_smallest, cited, messages)
     if messages is not None:
         yield _traffic(words, messages)
     log = read_log(history)

@@ -25,6 +25,7 @@ from harness.explain.remedy import remedy_lines
 from harness.explain.render import LOST, LOST_WRITE, failing_anomalies, is_repeated
 from harness.explain.schedule import targets
 from harness.explain.ticks_table import reservation
+from harness.plan.old_plans import upgraded_plan
 from harness.plan.plan import PlannedCluster
 
 SEE_VERBOSE = "; --verbose says why"
@@ -184,7 +185,7 @@ def _standing(header: Header) -> str:
     """Return the end of the line about faults.  A poor network is no fault of the plan, but it disturbs the nodes."""
     if "cluster" not in header.plan:
         return ""
-    conditions = network_conditions(msgspec.convert(header.plan["cluster"], PlannedCluster))
+    conditions = network_conditions(msgspec.convert(upgraded_plan(header.plan)["cluster"], PlannedCluster))
     return f", besides the standing {'; '.join(conditions)}" if conditions else ""
 
 

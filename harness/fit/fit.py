@@ -328,7 +328,6 @@ def _apply_claims(plan: Plan, campaign: Campaign, target: RunTarget) -> Plan:
     plan = without_slow_disks(plan, subject)
     if not subject.claims_durability:
         plan = with_spared_disks(plan, subject, can_lose_power=_can_do("kill-lose-unsynced", plan, target))
-    plan = replace(plan, spares_only_native_files=subject.kind.event_loops and has_virtual_time(target.backend))
     plan = with_data_in_memory(plan, subject)
     plan = with_invariants(plan, subject)
     plan = with_decisions(plan, subject)

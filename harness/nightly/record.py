@@ -35,7 +35,7 @@ class Part(msgspec.Struct, frozen=True):
 
     @property
     def names_skipped_campaigns(self) -> bool:
-        """Earlier releases stored such a part for each reason to skip."""
+        """Whether the part only names the campaigns that were skipped for one reason."""
         return self.ok is None and self.name.startswith("skipped") and not self.reasons
 
 
@@ -81,7 +81,7 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     subject: str
     subject_file: str | None = None
-    """Tells two subjects of one name apart.  It is None in lines that version 0.1.0 wrote."""
+    """Tells two subjects of one name apart.  It is None if it was not recorded."""
     next_seed: int
     failures: list[str]
     seen_in: dict[str, tuple[str, str]] = {}
@@ -90,7 +90,6 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
     """The failures of the night before whose schedules pass now, perhaps only because the simulator was corrected."""
     parts: list[Part]
     figures: dict[str, float]
-    # Lines of earlier versions have none of the following fields.
     disturbed: list[str] = []
     """The names of the `figures` that were measured on a full machine.  They are in no trend."""
     load: MachineLoad | None = None
@@ -116,10 +115,7 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def result(self) -> Result:
-        """Earlier versions stored no conclusion, and knew no unknown night."""
-        if self.concluded is not None:
-            return self.concluded
-        return "failed" if self.failures or any(part.ok is False for part in self.parts) else "passed"
+        return self.concluded or "unknown"
 
     @property
     def red(self) -> bool:

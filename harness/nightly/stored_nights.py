@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from harness.nightly.latest import LATEST, name_for_now, unlink_latest
 from harness.nightly.night_ledger import add_checks
+from harness.nightly.old_nights import upgraded_night
 from harness.nightly.record import NIGHTS, Night, Part
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
@@ -17,7 +18,6 @@ from harness.outcome.words import reason_lines
 from harness.plan.reading import append_line, read_lines
 from harness.support.errors import BadInput
 
-RENAMED = {"the-order": "acceptance"}
 STORES_KEPT = 7
 """So many stores of earlier nights are kept.  The lines of all nights stay."""
 
@@ -61,35 +61,4 @@ def add_night(night: Night, ledger: Ledger, nights: Path, earlier: list[Night]) 
 
 def read_nights(nights: Path) -> list[Night]:
     """Return the nightly runs of the folder `nights`, the oldest first.  Raises BadInput."""
-    return [_with_current_names(night) for night in read_lines(nights / NIGHTS, Night)]
-
-
-def _with_current_names(night: Night) -> Night:
-    return replace(
-        night,
-        failures=[_current_fingerprint(failure) for failure in night.failures],
-        seen_in=_current_places(night.seen_in),
-        untested=_current_places(night.untested),
-        figures={_current_figure(name): value for name, value in night.figures.items()},
-        disturbed=[_current_figure(name) for name in night.disturbed],
-    )
-
-
-def _current_places(places: dict[str, tuple[str, str]]) -> dict[str, tuple[str, str]]:
-    return {
-        _current_fingerprint(failure): (RENAMED.get(campaign, campaign), backend)
-        for failure, (campaign, backend) in places.items()
-    }
-
-
-def _current_fingerprint(failure: str) -> str:
-    """The stored fingerprint of a run without an anomaly begins with its campaign: "CAMPAIGN: unknown, ..."."""
-    campaign, separator, rest = failure.partition(": ")
-    return f"{RENAMED.get(campaign, campaign)}{separator}{rest}"
-
-
-def _current_figure(name: str) -> str:
-    """The stored name of a campaign's figure is "WHAT: CAMPAIGN on BACKEND"."""
-    for old, new in RENAMED.items():
-        name = name.replace(f": {old} on ", f": {new} on ")
-    return name
+    return [upgraded_night(night) for night in read_lines(nights / NIGHTS, Night)]

@@ -15,8 +15,7 @@ These figures are disturbed:
 - The seeds per second in the simulator, if the machine was less than 10% idle, and other programs took a quarter of its
   processors.  Dask workers are not measured.
 
-A figure's name is its key in nights.jsonl.  Early releases took one median over all campaigns, under names without a
-campaign.  These figures continue no trend.
+A figure's name is its key in nights.jsonl.
 """
 
 from __future__ import annotations

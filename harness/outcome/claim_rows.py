@@ -28,7 +28,7 @@ from harness.explain.ticks_table import times
 from harness.outcome.actions import why_untested
 from harness.outcome.attacks import describe_attacks, has_attack_on_signatures
 from harness.outcome.ledger import CampaignTally, ClaimEvidence, ExpectedClaim, Ledger
-from harness.outcome.rules import rule_named
+from harness.outcome.rules import RULES
 from harness.subjects.claims import BYZANTINE, RESETS_RUN, SIGNATURES, SPECIFIED_TICKS
 from harness.subjects.hooks import MANUAL
 
@@ -219,8 +219,8 @@ def _gap_of_runs(claim: ExpectedClaim, campaigns: dict[str, CampaignTally], ledg
         if campaign.failed or campaign.unknown:
             return Gap(f"{run} was {'invalid' if campaign.failed else 'unknown'}, and no other run has tested it")
         for rule, detail in campaign.details.items():
-            if not campaign.judged and rule_named(rule).advice:
-                return Gap(f"{run} was left out, because {detail}", rule_named(rule).advice)
+            if not campaign.judged and RULES[rule].advice:
+                return Gap(f"{run} was left out, because {detail}", RULES[rule].advice)
     why = "no valid run had all that it needs"
     if claim.faults:
         fault = f"a fault of the kind {' or '.join(claim.faults)}"

@@ -38,7 +38,7 @@ import msgspec
 from checkers.words import counted
 from harness.outcome.claim_rows import ClaimRow, claim_rows
 from harness.outcome.ledger import CampaignTally, Ledger, Result
-from harness.outcome.rules import rule_named
+from harness.outcome.rules import RULES
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 
 SEEDS_TO_REACH = 100
@@ -163,7 +163,7 @@ def _campaign_reasons(name: str, campaign: CampaignTally, *, has_error: bool) ->
 def _exceeded_limits(campaign: CampaignTally) -> Iterator[str]:
     """Yield a message for each rule that has left out too many of the campaign's seeds."""
     for rule_name, seeds in campaign.left_out.items():
-        rule = rule_named(rule_name)
+        rule = RULES[rule_name]
         if not rule.limit.allows(seeds, campaign.judged, named=campaign.named):
             share = f"{seeds} of its {counted(seeds + campaign.judged, 'seed')}"
             yield f"{share} cannot be judged, because {campaign.details[rule_name]}. {rule.advice}"

@@ -15,7 +15,7 @@ The table in docs/reference/claims.md is generated from RULES.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Literal, NamedTuple, get_args
+from typing import Literal, NamedTuple
 
 from checkers.service import crashes, recovery
 from checkers.service.errors import frequent_errors
@@ -27,8 +27,6 @@ from harness.plan.campaign import Campaign
 from harness.run.execution import TRIES, Result
 from harness.subjects.subject import Subject
 
-FormerName = Literal["one-node-undecided", "poor-network", "clients-waited", "role-away"]
-"""The rule names in ledgers that older releases stored.  All four are now "service-may-stop"."""
 RuleName = Literal[
     "cannot-run",
     "one-node-does-not-serve",
@@ -42,7 +40,6 @@ RuleName = Literal[
     "anomaly-not-shown",
     "neighbours",
     "worker-died",
-    FormerName,
 ]
 
 
@@ -320,11 +317,6 @@ def rule_for(attempt: Attempt) -> tuple[Rule, str] | None:
         if detail := rule.applies(attempt):
             return rule, detail
     return None
-
-
-def rule_named(name: RuleName) -> Rule:
-    """Return the rule with this name, or the successor of a rule of an older release."""
-    return RULES["service-may-stop" if name in get_args(FormerName) else name]
 
 
 def max_attempts(name: RuleName) -> int:

@@ -16,7 +16,7 @@ from harness.outcome.extent import Extent
 from harness.outcome.oddities import Oddities
 from harness.outcome.partial_faults import PartialFaultCoverage
 from harness.outcome.protocols import ProtocolUse
-from harness.outcome.rules import RuleName, rule_named
+from harness.outcome.rules import RULES, RuleName
 from harness.run.records.store import RETRY_MESSAGES, RetryReason
 
 
@@ -168,5 +168,5 @@ def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:
         rule=rule,
         idle=rule == "too-few-answers",
         not_started=rule == "not-started",
-        ends_campaign=rule_named(rule).then == "leave out the campaign",
+        ends_campaign=RULES[rule].then == "leave out the campaign",
     )

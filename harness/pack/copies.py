@@ -323,7 +323,7 @@ class FileCopier:
         return msgspec.json.encode(self._secrets_of_logs().in_data(document)) + b"\n"
 
     def _secrets_of_logs(self) -> Secrets:
-        """A run that an earlier release has stored may have the secrets of the environment, too."""
+        """A stored run may have the secrets of the environment, too."""
         if self._of_logs is None:
             self._of_logs = Secrets({**known_secrets(self._plan).placeholders, **self._placeholders.by_spelling})
         return self._of_logs

@@ -254,8 +254,10 @@ class _Packer:
         if subject is not None and self._target.subject.file is not None:
             file = self._copier.packed_path(self._target.subject.file)
             subject = replace(subject, file=file, in_project=file)
-        programs = list(map(with_version, header.programs or self._programs))  # older releases recorded none
-        return replace(header, subject=subject, programs=programs, plan=msgspec.to_builtins(plan))
+        programs = list(map(with_version, header.programs or self._programs))
+        # The checkers read from the header's plan what the run has asked, so the rest of that plan stays as stored.
+        changed = msgspec.to_builtins({"expect": plan.expect, "python_path": plan.python_path})
+        return replace(header, subject=subject, programs=programs, plan=header.plan | changed)
 
 
 def _run_files(run: Path) -> list[Path]:

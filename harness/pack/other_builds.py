@@ -42,7 +42,7 @@ class OtherBuild(NamedTuple):
 def other_builds(before: Sequence[ProgramEntry], now: Sequence[ProgramEntry]) -> list[OtherBuild]:
     """Return the images and files that differ.
 
-    Return nothing if either list is empty, as for a run of an older release, which recorded no programs.
+    Return nothing if either list is empty, because nothing can be compared then.
     """
     if not before or not now:
         return []
@@ -52,7 +52,7 @@ def other_builds(before: Sequence[ProgramEntry], now: Sequence[ProgramEntry]) ->
 def other_images(before: Sequence[ProgramEntry], now: Sequence[ProgramEntry]) -> list[OtherBuild]:
     """Return each image that differs, once for all services that use it.
 
-    An image that only one list has is skipped, because older releases did not record all images.
+    An image that only one list has is skipped, because a run may not have recorded all images.
     """
     removed, added = _images_not_in(before, now), _images_not_in(now, before)
     builds: dict[tuple[str, ...], OtherBuild] = {}

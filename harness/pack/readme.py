@@ -16,7 +16,7 @@ from checkers.verdict import Anomaly
 from harness.backends.registry import has_virtual_time
 from harness.explain.event_words import EventWords
 from harness.explain.figures import rule
-from harness.explain.maelstrom_words import anomaly_text, claim_text
+from harness.explain.maelstrom_words import anomaly_text
 from harness.explain.schedule import final_lines, schedule_lines
 from harness.pack.contents import Contents
 from harness.pack.tries import Tries, tries_needed
@@ -72,7 +72,7 @@ def _failure_section(
     header = history.header
     place = "in a simulator with virtual time" if has_virtual_time(header.backend) else "on real nodes"
     yield f"knhk-harness ran {len(header.nodes)} nodes {place}, and checked what their clients saw."
-    yield f"**The claim:** {_escape(claim_text(header))}"
+    yield f"**The claim:** {_escape(header.plan.get('shows', '-'))}"
     yield f"**The violated rule:** {_escape(rule(checker) or _rule_of_custom_checker(checker))}."
     yield f"**What happened:** {_escape(anomaly_text(header, anomaly.message))}"
     yield "## The schedule"

@@ -18,7 +18,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import msgspec
-from msgspec.structs import replace
 
 from harness.explain.render import failing_anomalies
 from harness.fit.runnable.obstacles import plan_obstacles
@@ -96,8 +95,6 @@ def _replay(folder: Path, anomalies: Sequence[str], tries_budget_s: float) -> Tr
     def run(plan: Plan, directory: RunDirectory | None = None) -> Result:
         return execute(plan, backend=where.backend, subject=where.subject, directory=directory, repeat=False)
 
-    if plan.scheduling is not None:  # without this, an older plan's trace would depend on the folder's path
-        plan = replace(plan, scheduling=replace(plan.scheduling, fixed_paths=True))
     first_result = result = run(plan, RunDirectory(Path(RUN_DIRECTORY)))
     # The stored seed may pass with another build or a newer harness.  In that case, pack a seed that fails now.
     candidates, deadline = seed_variants(plan, TRIES), time.monotonic() + SEED_SEARCH_S

@@ -3,7 +3,8 @@
     campaign.py           the format of a campaign.  reading.py refuses a wrong key or value, and names its place
     table_errors.py       words such an error in the terms of TOML, and toml_syntax.py an error of the parser
     compiler.py           makes the plan.  load.py draws its operations, and `faults.schedule` its faults
-    plan.py               the format of a plan.  stored_plan.py reads one, and check.py checks that its parts fit
+    plan.py               the format of a plan.  check.py checks that its parts fit
+    stored_plan.py        reads a plan.  old_plans.py upgrades it to today's format
     workloads/            the types of load
     custom.py             loads a user's workload, checker or fault, which is named "module:name"
     settings.py           applies the choices that a subject's file offers for its options

@@ -62,8 +62,7 @@ from harness.plan.load import can_have_spare_clients, plan_workload
 from harness.plan.members import CHECK, asks_members, plan_members
 from harness.plan.observation import observation_named
 from harness.plan.plan import (
-    MACHINES,
-    SWARM_MACHINES,
+    Machines,
     Plan,
     PlannedCluster,
     PlannedOperation,
@@ -81,8 +80,6 @@ from harness.plan.workloads.workload import ELEMENT_BYTES_MAX, Draft
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, portable, search_in
 
-PROBE_SAMPLE = 2
-"""The default of a real reference node, so that simulated ones probe as much."""
 SMALL_CLUSTER_NODES_MAX = 100
 IDLE_WRITERS_MAX = 16
 """For a cluster that is not small.  Each write goes to each node, so a write on all of n nodes costs n² merges."""
@@ -194,11 +191,10 @@ def _compile(
         requires=campaign.requires.capabilities,
         takes=("long-strings",) if long_strings else (),
         adapter=adapter,
-        machines=replace(SWARM_MACHINES if campaign.is_swarm else MACHINES, late_loops=not punctual),
+        machines=Machines(uneven_disks=campaign.is_swarm, any_wake_order=campaign.is_swarm, late_loops=not punctual),
         punctual=punctual,
         recovery=_recovery(cluster, takes, {} if outline else spare_operations(campaign.workloads, seed)),
         quick_set_up=cluster.disk_sync_ns_max > Cluster().disk_sync_ms_max * MILLISECOND,
-        drawn_listings=True,
         work=work_budget(cluster.nodes, swarm=campaign.is_swarm),
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
         roles=roles,
@@ -231,10 +227,6 @@ def _recovery(cluster: PlannedCluster, takes: Collection[Takes], spare: dict[str
     is_small = cluster.nodes <= SMALL_CLUSTER_NODES_MAX
     return Recovery(
         new_objects="objects" in takes,
-        each_write=True,
-        awaits_writes=True,
-        reads_new_writes=True,
-        repeats_load=True,
         spare_operations=spare,
         idle_writers_max=UNSET if is_small else IDLE_WRITERS_MAX,
     )
@@ -316,7 +308,6 @@ def _cluster(campaign: Campaign, source: str, transport: Transport | None) -> Pl
         limits=asked.limits,
         seeds=asked.seeds,
         start_as=asked.start_as,
-        probe_sample=PROBE_SAMPLE,
     )
 
 

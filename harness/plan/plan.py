@@ -40,7 +40,7 @@ from harness.plan.settings import Setting
 from harness.plan.start_date import FIRST_DATE
 from harness.plan.work import Events, WorkBudget
 
-PLAN_FORMAT = 1
+PLAN_FORMAT = 2
 SCRIPT_SHOWS = "The steps of a test."
 """The field `shows` of each plan that a script has made."""
 LATE_NS = 10 * limits.MILLISECOND
@@ -107,64 +107,19 @@ class PlannedCluster(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     limits: NodeLimits = NodeLimits()
     seeds: tuple[int, ...] = ()
     start_as: Version = "current"
-    probe_sample: Annotated[int, Meta(ge=0)] = 0
-    """How many peers beside the voters a simulated reference node draws for each round of probes."""
 
 
 class Machines(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """How the nodes' machines behave.  The defaults are those of a stored plan without this field."""
+    """How the nodes' machines behave."""
 
-    flush_setup: bool = False
-    """What a node has written until it is first ready survives a power loss."""
-    must_write: bool = False
-    """A power loss counts only if the subject writes to that disk at some time."""
-    silent_power_loss: bool = False
-    """A real power loss closes no TCP connection."""
-    own_macs: bool = False
-    """Each network namespace has its own MAC address."""
-    slow_syncs: bool = False
-    """A sync of a simulated asyncio program takes up to the cluster's `disk_sync_ns_max`, and not up to 2 ms."""
-    own_clocks: bool = False
-    """Each machine of a simulated asyncio program has its own monotonic clock, which starts anew after a power loss."""
-    strict_disks: bool = False
-    """A power loss can undo a simulated asyncio program's changes of file names, and its syncs can fail."""
-    executor_threads: bool = False
-    """The default executor of a simulated asyncio program has threads, and runs no job between two callbacks."""
-    strict_sockets: bool = False
-    """A simulated asyncio program's TCP joins and splits writes, and its sockets have Linux's limits and errors."""
     uneven_disks: bool = False
     """The seed draws which simulated disks are slow.  The others sync within 2 ms, so a slow one is far behind them."""
     any_wake_order: bool = False
     """After a pause, a simulated class serves its timers, its disk, its clients and each peer in a drawn order."""
     restart_after_disk_errors: bool = False
     """A node restarts when its disk works again, as by an operator.  A correct server may stay read-only until then."""
-    seeded_tls: bool = False
-    """In the simulator, OpenSSL has keys from the seed and the node's clock, and the trace leaves out payloads."""
-    corrections_0_4: bool = False
-    """The machines have the corrections of version 0.4.0.
-
-    A simulated event loop takes all ready sockets and due timers in one turn.
-    """
     late_loops: bool = False
     """A simulated event loop sometimes wakes up to LATE_NS late.  Shrinking turns this off if the anomaly stays."""
-
-
-MACHINES = Machines(
-    flush_setup=True,
-    must_write=True,
-    silent_power_loss=True,
-    own_macs=True,
-    slow_syncs=True,
-    seeded_tls=True,
-    own_clocks=True,
-    executor_threads=True,
-    strict_disks=True,
-    strict_sockets=True,
-    corrections_0_4=True,
-    late_loops=True,
-)
-"""Those of a new plan."""
-SWARM_MACHINES = msgspec.structs.replace(MACHINES, uneven_disks=True, any_wake_order=True)
 
 
 class LongWait(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -175,29 +130,21 @@ class LongWait(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
 
 class Recovery(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """How a run ends.  A failed read after the heal is sent again, and each node gets a new write at last."""
+    """How a run ends.  A failed read after the heal is sent again, and each node gets a new write.
+
+    The recovery and each failover end with each action of the load, on the keys that the load has used.
+    """
 
     new_objects: bool = True
     """Whether the subject takes objects that the plan does not name."""
     operator: bool = False
     """Whether the subject has an adapter, which may have a function `recover`."""
-    each_write: bool = False
-    """Whether each other kind of write that succeeded during the load follows the new write."""
     slower_polls: bool = False
     """Whether the nodes are compared ever more seldom while they differ."""
-    awaits_writes: bool = False
-    """Whether the wait after the heal follows the acknowledged writes.
-
-    It goes on while equal reads lack one.  It ends early when all have come out of queues that may repeat messages.
-    """
-    reads_new_writes: bool = False
-    """Whether all nodes are read until they show the new writes."""
     idle_writers_max: Annotated[int, Meta(ge=1)] | msgspec.UnsetType = msgspec.UNSET
     """How many of the nodes that took no such write during the load get a new one.  Without a number, all do."""
-    repeats_load: bool = False
-    """Whether the recovery and each failover end with each action of the load, on the keys that the load has used."""
     spare_operations: dict[str, tuple[tuple[str, Any, float | None], ...]] = {}
-    """For that, the (action, value, seen) of the actions that a workload's `example` lacks, by the workload's name."""
+    """By a workload's name, the (action, value, seen) of the actions that its `example` lacks."""
     long_wait: LongWait | msgspec.UnsetType = msgspec.UNSET
     """Only with this field does a verdict tell lost writes from late ones, and from a system that is stuck."""
 
@@ -281,12 +228,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """
     warm_up_ns: Annotated[int, Meta(ge=1)] | None = None
     """The load begins when a write has gone through the whole system, or after this time.  None is no such wait."""
-    drawn_listings: bool = False
-    """Whether the seed draws the order in which a simulated program's directories are listed."""
     spares_disks: bool = False
     """Whether a power loss leaves the disk as a kill does.  Connections and clocks still lose their power."""
-    spares_only_native_files: bool = False
-    """Whether a simulated power loss reaches an asyncio program's other files, if native code writes some."""
     kill_loses: Literal["nothing", "node", "cluster"] = "nothing"
     """Whose data may be gone when a process ends: that of its node, or that of all nodes."""
     may_stop_under_skew: bool = False
@@ -307,23 +250,23 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Whether the subject's quorums need 3f + 1 nodes, so that a failure on fewer nodes would show no bug."""
     log_groups: tuple[tuple[str, ...], ...] = ()
     """The logs that one request to a Maelstrom program names together."""
-    varied_polls: bool = False
-    """Whether a poll draws its offsets for the other logs of its group."""
     commands: Commands | None = None
     """The first and the final test command, if the load consists of test commands."""
     absent_actions: tuple[str, ...] = ()
     """The optional actions that were left out of the load, because the subject lacks them."""
     subject_deadline_ns: Annotated[int, in_ns(limits.DEADLINE_S, limits.SECOND)] | None = None
-    """The `deadline_s` of the subject's file when the plan was made.  Older plans and the reference mesh lack it."""
+    """The `deadline_s` of the subject's file when the plan was made, if it is known."""
     subject_keys: SubjectKeys | None = None
     """The same for the other keys that a run may advise."""
     settings: tuple[Setting, ...] = ()
     waits: bool = False
     """Whether some simulated nodes of the reference mesh wait for their peers during the load, for the audit."""
-    fault_writes: dict[str, tuple[tuple[str, Any, float | None], ...]] | None = None
+    fault_writes: dict[str, tuple[tuple[str, Any, float | None], ...]] = {}
     """By object, the (action, value, seen) of writes for reactive faults: `harness.run.reactive.workload_requests`."""
     listed: ListedCases | None = None
     """The cases from the list of partial faults that its faults stand for."""
+    corrections: tuple[Literal["all", "asyncio"], ...] = ()
+    """For which subjects the simulator was corrected since this plan last ran.  The reader of stored plans sets it."""
 
     @property
     def takers(self) -> tuple[int, ...]:

@@ -53,6 +53,14 @@ def read_bytes(path: Path, *, bytes_max: int | None = None) -> bytes:
         raise BadInput(str(path), "", NO_MEMORY) from None
 
 
+def read_json(
+    path: Path, shape: type[T], upgrade: Callable[[Any], Any], *, source: str, kind: str, bytes_max: int | None = None
+) -> T:
+    """Read a JSON file whose tables `upgrade` brings to today's form.  See `decode` for the rest.  Raises BadInput."""
+    tables = decode(read_bytes(path, bytes_max=bytes_max), object, msgspec.json.decode, source=source, kind=kind)
+    return decode(msgspec.json.encode(upgrade(tables)), shape, msgspec.json.decode, source=source, kind=kind)
+
+
 def decode(data: Any, shape: type[T], decoder: Callable[..., T], *, source: str, kind: str, under: str = "") -> T:
     """Decode `data`, bytes or plain tables, to the type `shape` with msgspec's `decoder`.  Raises BadInput.
 

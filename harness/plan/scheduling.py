@@ -20,20 +20,14 @@ GO_PROCESSORS = 4
 
 
 class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
-    """It holds from the beginning of the load.  The defaults are those of a plan without this field."""
+    """It holds from the beginning of the load."""
 
     stall_share: Annotated[float, msgspec.Meta(ge=0, le=0.5)] = 0.0
     """A thread stands still before this share of its held calls, until the load ends."""
-    rests_idle_loops: bool = False
-    """Whether a loop that polls and finds nothing must rest, longer and longer.  So must the monitor of Go."""
     clock_stall_share: Annotated[float, msgspec.Meta(ge=0, le=0.5)] = 0.0
     """A thread stands still at this share of its readings of the clock, until the load ends."""
     go_processors: Annotated[int, msgspec.Meta(ge=1, le=64)] = 1
     """So many goroutines can be under way at once.  This holds from the start of each program."""
-    merges_go_waits: bool = False
-    """Whether Go's runtime waits once where it would wake several times for nothing.  It needs `rests_idle_loops`."""
-    fixed_paths: bool = False
-    """Whether a program cannot see where it and the project lie, which would move its threads.  From its start."""
     follows_disks: bool = False
     """Whether a server's calls on files are held although no fault needs that.  A frozen plan keeps its run so."""
     in_images: bool = False
@@ -56,7 +50,7 @@ def drawn_scheduling(seed: int, campaign: str = "", *, has_races: bool, judges_l
     The campaign's name counts, because a sweep begins each campaign with the same seed.
     """
     if judges_latency:
-        return Scheduling(rests_idle_loops=True, merges_go_waits=True, fixed_paths=True)
+        return Scheduling()
     if has_races:
         share = max(STALL_SHARES)
     else:
@@ -64,9 +58,6 @@ def drawn_scheduling(seed: int, campaign: str = "", *, has_races: bool, judges_l
     clock_share = stream(seed, "clock stalls", campaign).choice(CLOCK_STALL_SHARES)
     return Scheduling(
         stall_share=share,
-        rests_idle_loops=True,
         clock_stall_share=clock_share,
         go_processors=GO_PROCESSORS if clock_share else 1,
-        merges_go_waits=True,
-        fixed_paths=True,
     )

@@ -75,7 +75,7 @@ def stored_sample(run: StoredRun, page: str) -> Sample:
 
 
 def counted_sample(run: Counted) -> Sample:
-    # Earlier releases also kept the figures of invalid results, and recorded no transport.
+    # A line without a transport does not say which of its figures are those of invalid results.
     figures = {} if run.transport is None and run.fingerprint else run.figures
     return Sample(Setting(run.campaign, run.backend, run.transport or ""), figures)
 

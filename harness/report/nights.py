@@ -139,7 +139,7 @@ def _trend(figure: str, nights: list[Night]) -> Trend:
 
 
 def _title(figure: str) -> str:
-    """nights.jsonl keeps the released names of figures, so that a trend includes older nights."""
+    """The name of a figure is its key in nights.jsonl, so that cannot be reworded."""
     return figure.replace("seeds a second", "seeds per second")
 
 

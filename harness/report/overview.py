@@ -36,7 +36,7 @@ from harness.search.summary.coverage import LEFT_OUT, LeftOut, abbreviate_names
 from harness.support.errors import BadInput
 
 CAMPAIGNS_NAMED = 6
-UNTESTED_NOT_RECORDED = "not recorded: an earlier version counted these runs"
+UNTESTED_NOT_RECORDED = "not recorded for these runs"
 
 
 class Tally(msgspec.Struct, kw_only=True):
@@ -226,7 +226,7 @@ class Collector:
     def _subject_of(self, run: Counted) -> SubjectEntry:
         """Return the subject of a counted run.
 
-        Version 0.1.0 did not record it.  The nightly run may name it then, or the stored run that has the same failure.
+        If it was not recorded, the nightly run may name it, or the stored run that has the same failure.
         """
         if run.subject is not None:
             return run.subject

@@ -12,7 +12,7 @@ import msgspec
 
 from checkers.compose import traits_of
 from checkers.evidence.evidence import Evidence
-from checkers.history import FIRST_LINE, Header, History, HistoryError, SubjectEntry
+from checkers.history import History, HistoryError, SubjectEntry
 from checkers.service.crashes import TASK_FAILED
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.explain.event_words import EventWords
@@ -35,7 +35,6 @@ from harness.run.records.store import (
 )
 from harness.search.recheck import stored_history
 from harness.shrink.smallest import SMALLEST, UNFINISHED, knhk
-from harness.subjects.subject import REFERENCE
 from harness.support.errors import BadInput, require
 
 NOT_RECORDED = SubjectEntry("not recorded")
@@ -62,8 +61,7 @@ class StoredRun(NamedTuple):
     def subject(self) -> SubjectEntry:
         if self.evidence is None:
             return NOT_RECORDED
-        # The first release of 0.1.0 wrote no subject into the header, but its simulator ran only the reference mesh.
-        return self.evidence.header.subject or (SubjectEntry(REFERENCE.name) if self.backend == "sim" else NOT_RECORDED)
+        return self.evidence.header.subject or NOT_RECORDED
 
     @property
     def as_expected(self) -> bool:
@@ -198,9 +196,6 @@ def read_run(path: Path) -> StoredRun:
     """The run in a directory.  Raises BadInput if its plan, verdict or history is damaged."""
     smallest = read_run(path / SMALLEST) if (path / SMALLEST / VERDICT).is_file() else None
     plan, verdict, evidence = read_plan(path / PLAN), _verdict(path / VERDICT), _evidence(path / HISTORY)
-    if evidence is not None and _counts_events_from_zero(evidence.header):
-        for anomaly in (anomaly for result in verdict.results for anomaly in result.anomalies):
-            anomaly.events[:] = [index + FIRST_LINE for index in anomaly.events]
     if smallest is not None and not failing_anomalies(smallest.verdict):
         smallest = None
     return StoredRun(
@@ -212,11 +207,6 @@ def read_run(path: Path) -> StoredRun:
         smallest=smallest,
         shrinking_stopped=smallest is not None and (smallest.path / UNFINISHED).exists(),
     )
-
-
-def _counts_events_from_zero(header: Header) -> bool:
-    """Return whether the first release of 0.1.0 stored the run.  Its verdicts cite events by index, not by line."""
-    return header.subject is None and "machine" not in header.versions
 
 
 def _retried(path: Path) -> Retried | None:

@@ -224,6 +224,8 @@ def execute(
         begun=begun,
         healed=healed,
     )
+    if plan.corrections:  # this run is made by today's simulator
+        plan = msgspec.structs.replace(plan, corrections=())
     run_once = partial(_execute, plan, backend, subject, directory, options)
     with working_on(f"{plan.campaign} on {backend}"), charged_run() as charge, redacted_prints():
         try:

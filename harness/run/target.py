@@ -15,7 +15,6 @@ functions also return a line that tells the user what differs.
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -23,7 +22,6 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from checkers.history import Header, HistoryError, SubjectEntry, read_header
-from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.checks.deadline import planned_deadline_ns, subject_deadline_ns, with_deadline
 from harness.fit.fit import RunTarget
@@ -38,17 +36,13 @@ from harness.project import find_project
 from harness.run.records.packed import read_packed
 from harness.run.records.store import HISTORY, PLAN, find
 from harness.subjects.misplaced_keys import misplaced_keys
-from harness.subjects.option_choices import as_tables
 from harness.subjects.subject import read_subject
-from harness.support.errors import BadInput, require
+from harness.support.errors import BadInput
 from harness.support.system import require_posix
 
-DISK_FAULTS = {"disk-full", "disk-io", "disk-sync", "kill-lose-unsynced", "kill-torn", "crash-points"}
-"""The capabilities of the faults that can fail a sync or cut the power."""
-FIRST_VERSION_WITH_CHOICES = (0, 7)
-MAY_DIFFER = "the simulator was corrected after this plan was stored, so the replay may differ from the stored run"
+MAY_DIFFER = "the simulator has changed since this plan was stored, so the trace may differ from that of the stored run"
 NOT_FIXED = "no longer shows, which does not count as fixed: the simulator was corrected after it was stored"
-"""This and MAY_DIFFER are the messages for a plan that `predates_corrections`."""
+"""The message for a plan that `predates_corrections`."""
 
 
 class Replay(NamedTuple):
@@ -90,8 +84,8 @@ def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Rep
 def with_longer_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None]:
     """Give a stored plan the subject's `deadline_s`, if that was increased after the plan was made.
 
-    Return the plan to run, and a line for the user or None.  A very old plan does not say which deadline the subject
-    had then.  It stays unchanged, and the line says so.
+    Return the plan to run, and a line for the user or None.  A plan may not say which deadline the subject had
+    then.  It stays unchanged, and the line says so.
     """
     asked_ns, planned_ns = subject_deadline_ns(where.subject), planned_deadline_ns(plan)
     if asked_ns <= max(planned_ns, plan.subject_deadline_ns or 0):
@@ -100,7 +94,7 @@ def with_longer_deadline(plan: Plan, where: RunTarget) -> tuple[Plan, str | None
     planned = f"{planned_ns / SECOND:.4g} s"
     is_bundled = plan.campaign in bundled() | large()  # such a plan had at least the subject's deadline
     if plan.subject_deadline_ns is None and not is_bundled:
-        return plan, f"{asked}, but this older plan keeps its deadline of {planned}; run its campaign again to use that"
+        return plan, f"{asked}, but this plan keeps its deadline of {planned}; run its campaign again to use that"
     return with_deadline(plan, asked_ns), f"{asked} now, so this run has that deadline in place of the stored {planned}"
 
 
@@ -125,29 +119,14 @@ def _read_stored_run(plan_file: Path, backend: str | None, subject: Path | None)
         return Replay(plan, where_to(backend or "sim", subject))
     header = _read_header(history)
     where = where_to(backend or header.backend, subject or subject_file_of(header, history))
-    instead = _describe_other_target(header, where, plan_file, subject)
-    if not where.subject.option_choices or not _predates_choices(header) or plan.settings:
-        return Replay(plan, where, instead)
-    # An option such as `size = { one_of = [1, 2] }` now means that each run draws one value.  The release that stored
-    # this run passed the whole table to the adapter, so the replay must do that, too.
-    plan = replace(plan, settings=as_tables(where.subject.option_choices))
-    names = ", ".join(setting.name for setting in plan.settings)
-    as_written = f"the stored run is older than choices in options, so the adapter gets the whole table of {names}"
-    return Replay(plan, where, "; ".join(filter(None, [instead, as_written])))
-
-
-def _predates_choices(header: Header) -> bool:
-    """Return whether the run is from before 0.7.0, when `one_of` in a subject's options had no special meaning."""
-    version = re.findall(r"\d+", header.versions.get("knhk-harness", ""))
-    return "subject_keys" not in header.plan and tuple(map(int, version)) < FIRST_VERSION_WITH_CHOICES
+    return Replay(plan, where, _describe_other_target(header, where, plan_file, subject))
 
 
 def _describe_other_target(header: Header, where: RunTarget, plan_file: Path, subject: Path | None) -> str | None:
     """Return a line if the replay may have another subject or backend than the stored run."""
     current = f"{where.subject.name} on {where.backend}"
     if header.subject is None:
-        is_surely_the_same = header.backend == where.backend == "sim" and subject is None
-        return None if is_surely_the_same else f"the stored run does not name its subject; this one is of {current}"
+        return f"the stored run does not name its subject; this one is of {current}"
     stored = f"{header.subject.name} on {header.backend}"
     # The path in a packed run's header is relative to the run's folder.
     stored_file = header.subject.file and str(plan_file.parent.resolve() / header.subject.file)
@@ -170,28 +149,15 @@ def is_replayable(run: Path) -> bool:
     return (run / PLAN).is_file()
 
 
+def may_have_other_trace(plan: Plan, where: RunTarget) -> bool:
+    """Return whether the simulator has changed since the plan last ran."""
+    return has_virtual_time(where.backend) and bool(plan.corrections)
+
+
 def predates_corrections(plan: Plan, where: RunTarget) -> bool:
-    """Return whether a correction of the simulator may make this plan run differently than when it was stored.
-
-    Some corrections apply to old plans, too.  Two fields, which all later plans have, show whether a plan is older:
-
-    - `own_clocks` came with the corrections for asyncio programs, such as the order of a thread pool's jobs.
-    - `drawn_listings` came with the corrections of the simulated disks.  They affect each plan with a disk fault.  They
-      also affect each plan for a server, which may now use native AIO in place of threads.
-    """
-    kind = where.subject.kind
-    if not has_virtual_time(where.backend) or not kind.has_adapter:
-        return False
-    if kind.in_python and not plan.machines.own_clocks:
-        return True
-    if plan.drawn_listings:
-        return False
-    return not kind.in_python or any(map(_tests_disks, plan.faults))
-
-
-def _tests_disks(planned: PlannedFault) -> bool:
-    """Return whether the fault can fail a sync or cut the power."""
-    return not DISK_FAULTS.isdisjoint(planned.fault.needs())
+    """Return whether a correction of the simulator, and not a fix, may make this plan pass."""
+    concerns_subject = "all" in plan.corrections or ("asyncio" in plan.corrections and where.subject.kind.event_loops)
+    return has_virtual_time(where.backend) and concerns_subject
 
 
 def _read_header(history: Path) -> Header:
@@ -211,15 +177,7 @@ def subject_file_of(header: Header, history: Path) -> Path | None:
     """
     entry = header.subject
     if entry is None:
-        # The first release, 0.1.0, stored no subject.  Only the reference mesh had a simulator or Byzantine nodes then.
-        is_reference_mesh = header.backend == "sim" or any(name.startswith("byzantine") for name in header.capabilities)
-        require(
-            is_reference_mesh,
-            str(history),
-            "subject",
-            "is not named; --subject FILE says which mesh `knhk replay` runs",
-        )
-        return None
+        raise BadInput(str(history), "subject", "is not named; --subject FILE says which mesh `knhk replay` runs")
     if not entry.file:
         return None
     project = find_project(history.parent)

@@ -93,7 +93,7 @@ def judge(path: Path, names: Sequence[str] = (), *, imports: Imports = "none") -
     problem = contradiction(history.header)
     if problem is not None:
         raise BadInput(str(path), "header", problem)
-    # If the harness itself failed, the stored verdict stands.  Earlier releases did not record that in the history.
+    # If the harness itself failed, the stored verdict stands.  The history may not show that.
     with suppress(BadInput):
         stored = read_verdict(path.parent)
         if path.name == HISTORY and _reports_harness_failure(stored):

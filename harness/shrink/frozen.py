@@ -40,7 +40,7 @@ def frozen(plan: Plan, history: History) -> Plan:
     operations = sorted([*plan.operations, *_operations(plan, history)], key=attrgetter("at_ns", "id"))
     faults = [planned for planned in (*others, *_faults(plan, history)) if not isinstance(planned.fault, Liar)]
     faults = [step for planned in faults for step in as_steps(planned, history)]
-    return replace(plan, faults=(*faults, *_lies(plan, history)), operations=tuple(operations), fault_writes=None)
+    return replace(plan, faults=(*faults, *_lies(plan, history)), operations=tuple(operations), fault_writes={})
 
 
 def _with_early_requests(plan: Plan, history: History) -> Plan:

@@ -1,6 +1,6 @@
 """Decides from a subject's files whether its nodes can lie, and lets started nodes confirm their hooks.
 
-A released subject may have methods that are named like the hooks.  So these count only beside `sign`, and only if the
+A subject may have methods that are named like the hooks.  So these count only beside `sign`, and only if the
 file tolerates "byzantine".
 """
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -25,11 +25,6 @@ def read_choices(options: Mapping[str, Any], source: str) -> tuple[dict[str, Any
     """
     found = tuple(_choices_in(options, (OPTIONS,), source))
     return chosen_options(options, [Setting(path, values[0], values[0]) for path, values in found]), found
-
-
-def as_tables(choices: Iterable[Choices]) -> tuple[Setting, ...]:
-    """Return the settings that give the adapter each table as it is written, in place of one of its values."""
-    return tuple(Setting(path, {ONE_OF: values}, usual={ONE_OF: values}) for path, values in choices)
 
 
 def _choices_in(table: Mapping[str, Any], outer: tuple[str, ...], source: str) -> Iterator[Choices]:

@@ -22,7 +22,7 @@ def digests_of(folder: Path, names: Iterable[str]) -> dict[str, str]:
 def is_as_packed(file: Path) -> bool:
     """Whether `file` lies in a packed folder in which none of the subject's files has changed.
 
-    A folder of a release before 0.8.0 has no digests, and counts as unchanged.
+    A folder without digests counts as unchanged.
     """
     folders = (parent.parent for parent in file.parents if parent.name == SUBJECT)
     folder = next((folder for folder in folders if (folder / PACK).is_file()), None)

@@ -56,7 +56,7 @@ class _Batch(NamedTuple):
 class _Snapshot(NamedTuple):
     """`values` has the snapshot of each type's object, for the keys in `aside`.
 
-    `view` is JSON, because a counter may exceed the 64 bits of msgpack.  A checkpoint of 0.8.0 has none.
+    `view` is JSON, because a counter may exceed the 64 bits of msgpack.  If it is None, it is computed again.
     """
 
     dotted: bytes

@@ -45,6 +45,6 @@ def time_after(seen: WriteTime, wall_ns: int) -> WriteTime:
 
 
 def time_of_clock(clock: int) -> WriteTime:
-    """The time of a write whose commit has only a clock, as until 0.7.0.  Such writes keep their order."""
+    """The time of a write whose commit has only a clock.  Such writes keep their order."""
     milliseconds = clock >> 16
     return (min(milliseconds * 1000, MICROSECONDS_MAX),)

@@ -212,7 +212,7 @@ class Hello(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="he
 
     @property
     def voters_tag(self) -> bytes:
-        """It shares a field with the table's hash, because a node of 0.5.0 would refuse a further field."""
+        """It follows the table's hash in `digest`."""
         return self.digest[TABLE_DIGEST_BYTES:]
 
 

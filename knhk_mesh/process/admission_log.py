@@ -64,20 +64,18 @@ class AdmissionLog(Observer):
             LOGGER.warning("%s: has refused %s, which has %s", self._name, node_name(claimed), self._cause)
 
     def other_version(self, peer: AgentId, address: str, version: int) -> None:
-        """`address` is only an IP address if a node of 0.7.0 has dialled, so the address of a known peer is better."""
+        """`address` is only an IP address if the dialler's greeting is unmarked, so that of a known peer is better."""
         if not self._versions.allows((peer, version)):
             return
         known = self._node.registry.get_peer(peer)
         if version == UNMARKED_VERSION and known is not None and known.addr:
             address = known.addr
         if version > PROTOCOL_VERSION:
-            release, advice = "a later release", "upgrade this node"
-        elif version == UNMARKED_VERSION:
-            release, advice = "an earlier release, 0.7.0 or before", "upgrade that node"
+            protocol, advice = "a newer protocol", "upgrade this node"
         else:
-            release, advice = "an earlier release", "upgrade that node"
-        message = "%s: refuses %s at %s: it runs %s (protocol version %d; this node has %d); %s"
-        LOGGER.warning(message, self._name, node_name(peer), address, release, version, PROTOCOL_VERSION, advice)
+            protocol, advice = "an older protocol", "upgrade that node"
+        message = "%s: refuses %s at %s: it speaks %s (version %d; this node has %d); %s"
+        LOGGER.warning(message, self._name, node_name(peer), address, protocol, version, PROTOCOL_VERSION, advice)
 
     def copies(self, agent: AgentId, first: Instance, second: Instance) -> None:
         if not self._copies.allows((agent, frozenset([first.id, second.id]))):

@@ -1,8 +1,8 @@
 """The shared secret of `Mesh`: the authority's key that follows from it, and whether it looks random.
 
 The key is one fast hash of the secret.  Whoever has seen one admission can try guesses offline, a great many each
-second, and a node shows its admission to each address that it dials.  A slower hash would shut out the nodes of 0.5.0,
-and gains little over a random secret.
+second, and a node shows its admission to each address that it dials.  A slower hash gains little
+over a random secret.
 """
 
 from __future__ import annotations

@@ -143,7 +143,7 @@ class RosterHistory:
             )
 
     def _guess(self, records: Sequence[Record]) -> StoredRoster | None:
-        """The last roster of a voter of 0.7.0 or earlier, which stored none.  None if it has met no other voter.
+        """The last roster of a voter whose journal has none.  None if it has met no other voter.
 
         Its enrolments and certificates name voters.  The present roster counts as that roster if it fits them.
         """

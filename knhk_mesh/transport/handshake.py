@@ -6,10 +6,10 @@
 With discovery, the greeting begins with MAGIC_ADMISSION, and the dialler's admission (64) follows its proof.
 
 Nodes exchange frames only if their versions are equal.  **Raise PROTOCOL_VERSION whenever a frame or a commit changes
-so that the former release would misread it, and keep the layout of these two messages.**  Any two releases can then
-refuse each other by name.
+so that a node of the former version would misread it, and keep the layout of these two messages.**  Any two nodes can
+then refuse each other by name.
 
-Releases until 0.7.0 have version 1, and no MARK.  Their greeting is MAGIC and a nonce of 32 bytes, and their proof is
+Version 1 has no MARK.  Its greeting is MAGIC and a nonce of 32 bytes, and its proof is only
 the agent id and a signature.  Such a dialler takes the rest of our greeting for the nonce, and so proves who it is
 before it is refused.  Such an acceptor reads the agent id in our proof, finds no valid signature, and refuses that id.
 """

@@ -25,7 +25,7 @@ async def accepts_tcp(target: str) -> bool:
 
 
 async def answers_quic(target: str) -> bool:
-    """Whether a QUIC server answers at "ip:port".  Nodes of 0.7.0 do not."""
+    """Whether a QUIC server answers at "ip:port"."""
     return await _answers(target, socket.SOCK_DGRAM)
 
 

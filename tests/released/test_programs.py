@@ -4,7 +4,6 @@ import fcntl
 import json
 import os
 import socket
-import sys
 from contextlib import contextmanager
 from pathlib import Path
 from xml.etree import ElementTree
@@ -47,11 +46,6 @@ def project(release, folder, tmp_path, monkeypatch):
     return Path.cwd()
 
 
-def on_python_3_11(trace_hash):
-    """The trace of this program depends on the version of Python.  With another version, only its verdict counts."""
-    return trace_hash if sys.version_info[:2] == (3, 11) else None
-
-
 def judged(project, *command):
     """Run a command of the harness.  Return its exit code, and its record of the run."""
     code, output = harness_without_shrinking(project, *command, "--json")
@@ -60,8 +54,8 @@ def judged(project, *command):
     return code, json.loads(records[0])
 
 
-def case(release, folder, command, anomaly=None, trace_hash=None, *, marks=()):
-    return pytest.param(release, folder, command, anomaly, trace_hash, marks=marks, id=f"{release} {folder} {command}")
+def case(release, folder, command, anomaly=None, *, marks=()):
+    return pytest.param(release, folder, command, anomaly, marks=marks, id=f"{release} {folder} {command}")
 
 
 def further(*values, marks=()):
@@ -70,65 +64,61 @@ def further(*values, marks=()):
 
 
 @pytest.mark.parametrize(
-    ("release", "folder", "command", "anomaly", "trace_hash"),
+    ("release", "folder", "command", "anomaly"),
     [
-        further(V0_3, "raft", "replay store/swarm-consensus/latest", None, "0fc603d93164"),
-        case(V0_3, "raft", "replay store-log/swarm-consensus/latest", None, "ed6231131e07"),
-        case(V0_3, "queue", "replay store/swarm-consensus/latest/smallest", "queue/lost", "45c29f5a677b"),
-        further(V0_3, "threads", "replay store/cut/latest", None, on_python_3_11("02cf6ac24072")),
+        further(V0_3, "raft", "replay store/swarm-consensus/latest"),
+        case(V0_3, "raft", "replay store-log/swarm-consensus/latest"),
+        case(V0_3, "queue", "replay store/swarm-consensus/latest/smallest", "queue/lost"),
+        further(V0_3, "threads", "replay store/cut/latest"),
         further(V0_4, "maelstrom", "replay store-correct/cut/latest", marks=[needs_virtual_time]),
         further(V0_4, "maelstrom", "replay store/cut/latest", LOST_WRITE, marks=[needs_virtual_time]),
         case(V0_4, "maelstrom", "replay store/cut/latest/smallest", LOST_WRITE, marks=needs_virtual_time),
-        case(V0_4, "causal", "replay store/bridge/latest", None, "dfffca5957c7"),
-        case(V0_4, "causal", "replay store-bug/bridge/latest", CAUSAL_BUG, "55b55f6b2ecb"),
+        case(V0_4, "causal", "replay store/bridge/latest"),
+        case(V0_4, "causal", "replay store-bug/bridge/latest", CAUSAL_BUG),
         further(V0_4, "causal", "replay store-bug/bridge/latest/smallest", CAUSAL_BUG),
         further(V0_4, "server", "replay store/power/latest", marks=needs_servers),
         case(V0_4, "compose", "check store/restart/latest"),
-        case(V0_5, "ambush", "replay store/ambush/latest", STALE_READ, "7525559ce504"),
+        case(V0_5, "ambush", "replay store/ambush/latest", STALE_READ),
         further(V0_5, "ambush", "replay store/ambush/latest/smallest", STALE_READ),
-        case(V0_5, "files", "replay store/crashes/latest", None, on_python_3_11("f92c27e8718d")),
+        case(V0_5, "files", "replay store/crashes/latest"),
         case(V0_5, "files", "check store-bug/crashes/latest", LOST_WRITE),
         further(V0_5, "files", "replay store-bug/crashes/latest/smallest", LOST_WRITE),
-        further(V0_5, "files", "replay store/upkeep/latest", None, on_python_3_11("cba14c5fca81")),
+        further(V0_5, "files", "replay store/upkeep/latest"),
         case(V0_5, "large", "check store/slow/latest"),
-        further(V0_5, "large", "replay store/slow/latest", None, on_python_3_11("ef1923fcc68b")),
+        further(V0_5, "large", "replay store/slow/latest"),
         further(V0_5, "maelstrom", "replay store/maelstrom-test/latest", marks=[needs_virtual_time]),
         further(V0_5, "maelstrom", "run maelstrom-test", marks=[needs_virtual_time]),
-        further(V0_6, "lies", "replay store/liar/latest", None, "f7170ee84afe"),
-        case(V0_6, "lies", "replay store-bug/lie/latest", CRASH, "6bbf28c56fa0"),
+        further(V0_6, "lies", "replay store/liar/latest"),
+        case(V0_6, "lies", "replay store-bug/lie/latest", CRASH),
         further(V0_6, "lies", "replay store-bug/lie/latest/smallest", CRASH),
         further(V0_6, "lies", "run lie.toml --subject subject.toml"),
-        case(V0_6, "scenes", "replay store/scenes/latest", None, "f1e9de4e3427"),
+        case(V0_6, "scenes", "replay store/scenes/latest"),
         further(V0_6, "scenes", "run scenes.toml --subject subject.toml"),
-        further(V0_6, "reset", "replay store/reset/latest", DUPLICATE, on_python_3_11("7d56265c12ab")),
+        further(V0_6, "reset", "replay store/reset/latest", DUPLICATE),
         further(V0_6, "reset", "replay store/reset/latest/smallest", DUPLICATE),
-        case(V0_6, "packed", "replay .", DUPLICATE, on_python_3_11("f3b37dd45ad9")),
-        further(V0_6, "latency", "replay store/burst/latest", None, on_python_3_11("77b7e6e9c6dc")),
-        further(
-            V0_6, "latency", "replay store-bug/burst/latest", "latency/slow-recovery", on_python_3_11("0231a0cc7745")
-        ),
-        further(V0_7, "jobs", "replay store/jobs/latest", None, on_python_3_11("e90a5100866d")),
+        case(V0_6, "packed", "replay .", DUPLICATE),
+        further(V0_6, "latency", "replay store/burst/latest"),
+        further(V0_6, "latency", "replay store-bug/burst/latest", "latency/slow-recovery"),
+        further(V0_7, "jobs", "replay store/jobs/latest"),
         further(V0_7, "jobs", "run jobs.toml --subject subject.toml"),
-        case(V0_7, "jobs", "replay store-bug/jobs/latest", "job-queue/repeated-job", on_python_3_11("523747d7c573")),
-        case(V0_7, "known", "replay store/power/latest", LOST_WRITE, on_python_3_11("998254bf8725")),
-        further(V0_7, "web", "replay store/http/latest", None, on_python_3_11("9b811055ba58")),
-        case(V0_7, "web", "replay store/names/latest", None, on_python_3_11("ec371eb580c2")),
-        further(V0_7, "web", "replay store-bug/http/latest", LOST_WRITE, on_python_3_11("08758c4685d2")),
-        further(V0_7, "web", "replay store-bug/names/latest", "recovery/not-recovered", on_python_3_11("f6786cbcaadd")),
+        case(V0_7, "jobs", "replay store-bug/jobs/latest", "job-queue/repeated-job"),
+        case(V0_7, "known", "replay store/power/latest", LOST_WRITE),
+        further(V0_7, "web", "replay store/http/latest"),
+        case(V0_7, "web", "replay store/names/latest"),
+        further(V0_7, "web", "replay store-bug/http/latest", LOST_WRITE),
+        further(V0_7, "web", "replay store-bug/names/latest", "recovery/not-recovered"),
         case(V0_7, "packed", "replay .", LOST_WRITE),
         further(V0_7, "script", "replay store/test_tickets/latest", marks=[needs_namespaces]),
         case(V0_8, "drawn", "replay store/swarm-scenes/latest"),
         case(V0_8, "drawn", "replay store/partial-faults/latest"),
     ],
 )
-def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace_hash):
+def test_a_run_keeps_its_verdict(project, command, anomaly):
     code, record = judged(project, *command.split())
     if anomaly is None:
         assert code == 0, record
     else:
         assert code == 1 and anomaly in record["anomalies"], record
-    if trace_hash is not None:
-        assert record["trace_hash"].startswith(trace_hash)
 
 
 @pytest.mark.parametrize(("release", "folder"), [(one, ".") for one in (V0_3, V0_4, V0_5, V0_6, V0_7, V0_8)])

@@ -9,6 +9,7 @@ from harness.backends.local.ports import free_ports
 from harness.cli.parser import main
 from harness.report.stored import first_anomaly, read_run
 from harness.report.write import write_report
+from harness.run.target import MAY_DIFFER
 from harness.subjects.subject import read_subject
 from tests.further_cases import nightly
 from tests.node_process import Node
@@ -28,8 +29,6 @@ from tests.released.stored_files import (
 )
 
 ADDRESS = r"(?<=127\.0\.0\.1:)\d+"
-SHORT_CUT_HASHES = {V0_3: "af6af8974e60", V0_4: "af6af8974e60"}
-"""The plans of later releases have echoes, whose bytes have changed."""
 each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8])
 
 
@@ -47,7 +46,7 @@ def test_stored_runs_keep_their_verdicts(files, release, capsys):
     for run in (simulated, *files.glob("store/short-cut/*-1")):  # the second, if there is one, ran on processes
         assert main(["check", str(run)]) == 0
     assert main(["replay", str(simulated)]) == 0
-    assert f"trace hash: {SHORT_CUT_HASHES.get(release, '')}" in capsys.readouterr().out
+    assert MAY_DIFFER in capsys.readouterr().out
     for plan in list(files.glob("store/too-strict/*-0/**/plan.json")):
         for command in ("check", "replay"):
             assert main([command, str(plan.parent)]) == 1
@@ -119,25 +118,24 @@ def test_a_killed_node_has_its_data(files, folder, root):
 
 @pytest.mark.parametrize("release", [THIRD])
 @pytest.mark.parametrize(
-    ("folder", "run", "anomaly", "trace_hash"),
+    ("folder", "run", "anomaly"),
     [
-        (".", "store/short-cut/*-0", "", "5bcc6984424839c0d885e16acb90c318"),
-        ("programs/mesh", "runs/blackout/latest/smallest", "lost-write", "bf7cde0f2d7a"),
+        (".", "store/short-cut/*-0", ""),
+        ("programs/mesh", "runs/blackout/latest/smallest", "lost-write"),
         *nightly(
-            (".", "store/too-strict/latest", "over-budget", "6cbea2836160"),
-            (".", "store/too-strict/latest/smallest", "over-budget", "3e69e9ff9a41"),
-            ("programs/mesh", "runs/test_scripted/latest", "", "a8cd397936a9"),
-            ("programs/mesh", "runs/restarts/latest", "", "4d19299f0e62"),
-            ("programs/asyncio", "store/short-cut/latest", "", "8269a791f849"),
+            (".", "store/too-strict/latest", "over-budget"),
+            (".", "store/too-strict/latest/smallest", "over-budget"),
+            ("programs/mesh", "runs/test_scripted/latest", ""),
+            ("programs/mesh", "runs/restarts/latest", ""),
+            ("programs/asyncio", "store/short-cut/latest", ""),
         ),
     ],
 )
-def test_a_stored_plan_replays_with_its_verdict_and_trace_hash(files, folder, run, anomaly, trace_hash):
+def test_a_stored_plan_replays_with_its_verdict(files, folder, run, anomaly):
     (path,) = (files / folder).glob(run)
     for command in ("check", "replay"):
         code, output = harness_without_shrinking(files / folder, command, str(path))
         assert code == bool(anomaly) and anomaly in output, output
-    assert f"trace hash: {trace_hash}" in output
 
 
 @pytest.mark.parametrize("release", [THIRD])

@@ -105,7 +105,7 @@ class ContainerMachines(LocalMachines):
     async def _make_disks(self, directory: Path) -> None:
         if self._with_images:
             mounts.share(directory)
-        for node in self._with_images if self.plan.machines.flush_setup else ():
+        for node in self._with_images:
             self._disk_watches[node] = DiskWatch([self.home(node) / DATA], partial(self._sync, node))
         self._watch_other_disks()
 

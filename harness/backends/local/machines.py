@@ -111,13 +111,12 @@ class LocalMachines(Machines):
         for node in self._with_images:
             self._disk_images[node] = DiskImage(directory / f"disk{node}", self.home(node) / DATA)
             await asyncio.to_thread(self._disk_images[node].format)
-            if self.plan.machines.flush_setup:
-                self._disk_watches[node] = DiskWatch(self._disk_directories(node), self._disk_images[node].sync)
+            self._disk_watches[node] = DiskWatch(self._disk_directories(node), self._disk_images[node].sync)
         self._watch_other_disks()
 
     def _watch_other_disks(self) -> None:
         """A disk without an image loses nothing, so it needs no flush.  But it shows whether the subject writes."""
-        if self.plan.machines.flush_setup and disks.has_faults_of_disks(self.plan):
+        if disks.has_faults_of_disks(self.plan):
             for node in range(self._cluster.nodes):
                 self._disk_watches.setdefault(node, DiskWatch(self._disk_directories(node), flush=lambda: None))
 
@@ -343,7 +342,7 @@ class LocalMachines(Machines):
         if self._directory is not None:  # now, because a node may write when it gets SIGTERM
             written = {node: watch.written() for node, watch in self._disk_watches.items()}
             self.idle_disks = idle_disks(written)
-            if self.plan.machines.must_write:
+            if not self.plan.spares_disks:
                 self.unused_disks = [node for node in sorted(self._lost_power & {*written}) if not written[node]]
             for node in sorted({*self._ready_since_ns, *self._written_outside}):
                 await self._note_written_outside(node)
@@ -365,7 +364,7 @@ class LocalMachines(Machines):
         if node in self._lost_power and (reason := self._confinement(node).why_unconfined()):
             data["unconfined"] = reason
         if data:
-            self.tell(node, OUTSIDE, {**data, "needs_disk": self.plan.machines.must_write and node in self._lost_power})
+            self.tell(node, OUTSIDE, {**data, "needs_disk": not self.plan.spares_disks and node in self._lost_power})
 
     async def remove(self, artifacts: Path | None) -> None:
         self.shortage.check_disk(self._directory)  # a last time, before the directory is removed

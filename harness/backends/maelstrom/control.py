@@ -146,7 +146,7 @@ class MaelstromControl(NodeControl):
             raise HostError(f"{command[0]} cannot be started: {error.strerror}") from None
         workload = self._subject.maelstrom_workload
         plan, earlier_lives = self._plan, self._starts[node]
-        shell = Shell(workload, node, self._nodes, earlier_lives, plan.log_groups, varied_polls=plan.varied_polls)
+        shell = Shell(workload, node, self._nodes, earlier_lives, plan.log_groups)
         self._starts[node] += 1
         life = self._lives[node] = _Life(program, shell)
         asyncio.get_running_loop().call_later(HOLD_SECONDS, life.stop_holding)

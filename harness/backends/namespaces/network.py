@@ -98,7 +98,7 @@ class SwitchNetwork(Network):
         edges = permutations(range(cluster.nodes), 2)
         ordinary = [ordinary_link(cluster, *edge) for edge in edges if is_shaped(cluster, *edge)]
         limit, addresses = self._machines.link_limit, self._machines.addresses
-        self._user = self.call(self._seats, plan.seed, ordinary, limit, plan.machines.own_macs, addresses)
+        self._user = self.call(self._seats, plan.seed, ordinary, limit, addresses)
         for kind in early_kinds(plan):
             self.call("install_in_middlebox", kind)
         self.add(range(self._seats))

@@ -107,7 +107,7 @@ class Network(ABC):
 
     async def silence(self, node: int) -> None:
         """Hide the node's death from its peers until it restarts.  A machine that loses power closes no connections."""
-        if self._plan.machines.silent_power_loss and node not in self._silent:
+        if node not in self._silent:
             self._silent.add(node)
             await asyncio.to_thread(self._set_silent, node, silent=True)
 

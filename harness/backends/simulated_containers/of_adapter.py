@@ -17,7 +17,6 @@ from harness.backends.simulated_containers.files import Files, Mount
 from harness.backends.simulated_containers.running import NoSuchProgram, Running
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import Host, MakeNode
-from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.kernel.spawn import UMASK
 from harness.backends.simulator.lockstep.servers.host import ServerHost, ServerMesh, TwinHost
@@ -122,9 +121,6 @@ class ImageMesh(ServerMesh):
         super().__init__(plan, subject, directory)
         self.images = images
         self.wall_start = WallStart(subject, images.values())
-
-    def listing_order_of(self, number: int) -> ListingOrder:
-        return ListingOrder(self.plan.seed, number)
 
     def make_host(self, number: int, make_node: MakeNode, **machine: Any) -> Host:
         self.prepare(number)

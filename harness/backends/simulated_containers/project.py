@@ -29,7 +29,6 @@ from harness.backends.simulated_containers.service import Service
 from harness.backends.simulated_containers.shared import SharedParts
 from harness.backends.simulated_containers.start import ProjectStart
 from harness.backends.simulator.host import Host, MakeNode, Transmit
-from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.kernel.spawn import UMASK
 from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS
 from harness.backends.simulator.lockstep.servers.wall_start import WallStart
@@ -115,10 +114,6 @@ class ProjectMesh(SharedParts):
         if may_hit_names(self.plan, self.subject):
             service.expect_faults(FileBook(self.directory), fixed=with_fixed_addresses(self.project))
         return service
-
-    def listing_order_of(self, number: int) -> ListingOrder:
-        """Each plan needs one.  The kernel's order would depend on the file system that has the image."""
-        return ListingOrder(self.plan.seed, number)
 
     def make_host(self, number: int, make_node: MakeNode, **machine: Any) -> Host:
         """The jobs' machines are made with that of the last node."""

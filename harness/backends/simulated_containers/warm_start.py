@@ -30,7 +30,7 @@ from harness.backends.simulator.lockstep.proxy import LockstepBackend
 from harness.backends.simulator.lockstep.servers.wall_start import WallStart
 from harness.plan.campaign import Network
 from harness.plan.limits import MILLISECOND, SECOND
-from harness.plan.plan import MACHINES, Plan, PlannedCluster
+from harness.plan.plan import Machines, Plan, PlannedCluster
 from harness.plan.scheduling import Scheduling
 from harness.subjects.compose.project import ComposeProject, project_of
 from harness.subjects.images.cache import Image, cache_directory
@@ -137,8 +137,8 @@ def _fixed_plan(plan: Plan) -> Plan:
         deadline=plan.deadline,
         checks=(),
         expect=plan.expect,
-        machines=MACHINES,
-        scheduling=Scheduling(rests_idle_loops=True, merges_go_waits=True),
+        machines=Machines(late_loops=True),
+        scheduling=Scheduling(),
         roles=plan.roles,
     )
 

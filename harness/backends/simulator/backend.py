@@ -437,7 +437,7 @@ class SimulatorBackend:
     def _keeps_all_in_memory(self) -> bool:
         """Return whether the plan kills nodes that claim durability, and no node has written to its data directory."""
         has_kills = any(isinstance(planned.fault, Kill) for planned in self._plan.faults)
-        if not has_kills or self._plan.spares_disks or not self._plan.machines.must_write:
+        if not has_kills or self._plan.spares_disks:
             return False
         return all(host.disk.directory() is not None and not host.disk.written() for host in self.hosts)
 
@@ -453,7 +453,7 @@ class SimulatorBackend:
             if len(self._plan.roles) > 1:
                 traffic["to"] = self.network.reached_from(host.number)
             host.tell("traffic", traffic)
-            needs_disk = self._plan.machines.must_write and host.number in self.faults.lost_power
+            needs_disk = not self._plan.spares_disks and host.number in self.faults.lost_power
             if in_memory or (needs_disk and not host.disk.written()):
                 host.tell(UNUSED, {})
             if files := files_with_data(host.written_outside()):

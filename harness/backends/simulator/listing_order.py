@@ -3,8 +3,7 @@
 ext4 lists by a hash of each name, with a key that `mkfs` has drawn.  So the order tells nothing about the names
 or the age of the files.  Two listings of one disk agree with each other, and another disk has another order.
 
-An asyncio program gets this order only for its node's own directories.  Other directories are listed by name, and so
-are all in a plan from before 0.6.0.
+An asyncio program gets this order only for its node's own directories.  Other directories are listed by name.
 """
 
 from __future__ import annotations
@@ -13,7 +12,6 @@ import os
 from hashlib import blake2b
 
 from faults.streams import stream
-from harness.plan.plan import Plan
 
 PLACE_BYTES = 7
 """A place is also a position in an open directory, so it must fit a signed number of 8 bytes."""
@@ -26,8 +24,3 @@ class ListingOrder:
     def place_of(self, name: str | bytes) -> int:
         """A listing has its names in the order of these numbers."""
         return int.from_bytes(blake2b(os.fsencode(name), key=self._key, digest_size=PLACE_BYTES).digest())
-
-
-def listing_order_of(plan: Plan, node: int) -> ListingOrder | None:
-    """Return None for a stored plan that draws no order."""
-    return ListingOrder(plan.seed, node) if plan.drawn_listings else None

@@ -43,7 +43,7 @@ class SimulatedNetwork:
     ) -> None:
         self.middlebox = Middlebox(span, tell, now)
         self.frame_limit = frame_limit
-        self.few_links = False  # True changes the random numbers, and so the traces of stored plans
+        self.few_links = False  # True changes the random numbers, and so the traces
         self.measured = self.too_large = self.largest = 0
         self._cluster = cluster
         self._seed = seed

@@ -206,7 +206,6 @@ def node_config(
         gate_local_writes=cluster.gate_local_writes,
         probe_interval_ns=cluster.probe_interval_ns,
         probe_misses=cluster.probe_misses,
-        probe_sample=cluster.probe_sample,
         observe=cluster.observe,
         region=cluster.regions[number],
         peers=tuple(peers),

@@ -116,7 +116,7 @@ def _go_through_phases(operations: int, restarts: int, remote: Remote) -> None:
 
 
 def measure(where: RunTarget, operations: int, restarts: int) -> dict[str, Cost]:
-    without_stalls = Scheduling(rests_idle_loops=True, merges_go_waits=True)
+    without_stalls = Scheduling()
     plan = replace(plan_for(CAMPAIGN, 1, where, source="bench"), scheduling=without_stalls)
     backend = BACKENDS["sim"].make(plan, where.subject, None)
     assert isinstance(backend, ForkedBackend)

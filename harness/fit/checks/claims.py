@@ -206,8 +206,7 @@ def with_spared_disks(plan: Plan, subject: Subject, *, can_lose_power: bool) -> 
             kill = replace(planned.fault, disk="keep")
             notes.add(f"a kill instead of a power loss: {subject.name} claims no durability")
         faults[index] = redescribed(replace(planned, fault=kill), plan.roles)
-    machines = replace(plan.machines, must_write=False)
-    return replace(plan, faults=tuple(faults), fitted=(*plan.fitted, *notes), machines=machines, spares_disks=True)
+    return replace(plan, faults=tuple(faults), fitted=(*plan.fitted, *notes), spares_disks=True)
 
 
 def with_data_in_memory(plan: Plan, subject: Subject) -> Plan:

@@ -68,4 +68,4 @@ def with_quiet_end(plan: Plan, subject: Subject) -> Plan:
 def with_log_groups(plan: Plan) -> Plan:
     """For Maelstrom's Kafka-style logs, let one request name several logs, and let reads start at random offsets."""
     logs = [entry.name for entry in plan.objects if entry.workload == WITH_COMMITS]
-    return replace(plan, log_groups=groups_of(logs), varied_polls=bool(logs))
+    return replace(plan, log_groups=groups_of(logs))

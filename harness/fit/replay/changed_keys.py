@@ -31,7 +31,7 @@ def with_recorded_keys(plan: Plan, subject: Subject) -> Plan:
 def with_changed_keys(plan: Plan, subject: Subject, backend: str) -> tuple[Plan, list[str]]:
     """Return the plan to run in place of a stored one, and a message for each key that has changed."""
     recorded = plan.subject_keys
-    if recorded is None:  # a plan of the reference mesh, or of an earlier release
+    if recorded is None:  # as in a plan of the reference mesh
         return plan, []
     messages = []
     if recorded.durable and not subject.durable:

@@ -170,7 +170,7 @@ def _poll_or_commit(known: log.Position | None, action: str, _value: Any, seen: 
 
 def _offset_of_poll(known: log.Position, seen: float) -> int:
     """A poll goes back to an offset that the client has got, or goes on after the highest one."""
-    if not seen or not known.offsets:  # in older plans, `seen` is always 0
+    if not seen or not known.offsets:
         return known.cursor
     if seen >= POLLS_BACK:
         return known.offsets[-1] + 1

@@ -23,8 +23,7 @@ async def await_health(observer: Observer, clock: Clock, *, healed_at: int) -> N
     """
     history = observer.recorder.history
     quorum = history.header.quorum
-    # Only nodes with a quorum report their health.  Plans from before 0.4.0 replay without this wait.
-    if quorum is None or not observer.plan.machines.corrections_0_4:
+    if quorum is None:  # only nodes with a quorum report their health
         return
     reports = _unhealthy_reports(history, observer.core)
     if not reports:

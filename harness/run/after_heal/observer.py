@@ -138,8 +138,8 @@ class Observer:
 
     @property
     def awaits_writes(self) -> bool:
-        """Whether equal nodes must also show all acknowledged writes.  Plans of early releases do not ask for that."""
-        return self.plan.recovery is not None and self.plan.recovery.awaits_writes
+        """Whether equal nodes must also show all acknowledged writes.  A script does not ask for that."""
+        return self.plan.recovery is not None
 
     def probes(self) -> list[Op]:
         """Return the operations to which converged nodes give equal answers."""

@@ -73,7 +73,7 @@ the name of another write action, such as "remove".
 
 
 class Recovery:
-    """Sends the new requests of one run.  It does nothing if the plan has no `recovery`, as in early releases."""
+    """Sends the new requests of one run.  It does nothing if the plan has no `recovery`, as in a script."""
 
     def __init__(self, observer: Observer, faults: Faults) -> None:
         self._observer, self._faults = observer, faults
@@ -83,7 +83,6 @@ class Recovery:
         self._healed_at = self._backend.now()
         self._written: list[Op] = []  # the new writes that nodes have acknowledged
         self._shows_new_writes = True  # False if step 2 finds none of the new writes; step 5 is then pointless
-        self._repeats_load = self._plan.recovery is not None and self._plan.recovery.repeats_load
         self._refused: list[Series] = []  # the user's actions that are still refused after a deadline
         self._timeout_ns = self._plan.operation_timeout_ns
         self._has_operator = self._plan.recovery is not None and self._plan.recovery.operator
@@ -107,11 +106,10 @@ class Recovery:
         samples = {entry.workload or entry.type: entry for entry in reversed(objects)}.values()
         if not await self._run_steps([(entry, step) for entry in samples for step in (WRITE, READ)]):
             return False
-        if self._plan.recovery and self._plan.recovery.reads_new_writes:
-            await self._await_new_writes()
+        await self._await_new_writes()
         if not await self._run_steps([(entry, step) for entry in samples for step in self._other_write_actions(entry)]):
             return False
-        return not self._repeats_load or await self._repeat_load()
+        return await self._repeat_load()
 
     async def _repeat_load(self) -> bool:
         """Send each action of the load again.  Return False if one fails, unless its refusal may be correct.
@@ -205,7 +203,7 @@ class Recovery:
         invalid.
         """
         longer_ns = self._observer.deadline_ns // 2
-        if self._timeout_ns >= longer_ns or not self._repeats_load:
+        if self._timeout_ns >= longer_ns:
             return False
         header = self._recorder.history.header
         latest = {op.node: op for op in self._requests_so_far() if op.writes or is_users_action(header, op)}
@@ -302,7 +300,7 @@ class Recovery:
         """
         evidence = Evidence(self._recorder.history)
         has_served = any(op.ok for op in (*evidence.operations, *evidence.recovery))
-        return (has_served or is_time_up or not self._repeats_load) and not any(not_recovered(evidence))
+        return (has_served or is_time_up) and not any(not_recovered(evidence))
 
     def _nodes_for(self, entry: ObjectEntry, step: str) -> tuple[int, ...]:
         """Return the core nodes that get this step.  Among the idle nodes, those that a fault has hit come first."""
@@ -324,8 +322,6 @@ class Recovery:
 
     def _other_write_actions(self, entry: ObjectEntry) -> list[str]:
         """Return the write actions, besides the new write, that have succeeded on an object of this type."""
-        if not (self._plan.recovery and self._plan.recovery.each_write):
-            return []
         workload, events, objects = workload_of(entry), self._recorder.history.events, self._recorder.objects
         actions = workload.after(workload.a_write[1])
         if not actions:

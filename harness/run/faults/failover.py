@@ -126,9 +126,9 @@ class AbsentNode:
         return False
 
     async def _repeat_load(self, evidence: Evidence, *, timeout_ns: int, retry_ns: int) -> None:
-        """Send each action of the load again, if the plan asks for that and no node has crashed."""
+        """Send each action of the load again, unless the plan has no recovery or a node has crashed."""
         plan = self._run.plan
-        if not (plan.recovery and plan.recovery.repeats_load) or evidence.crashes:
+        if plan.recovery is None or evidence.crashes:
             return
         nodes = self._remaining_nodes()
         repeated = RepeatedLoad(plan, self._run.backend, self._send_for_series, self._values, nodes, self._serving)

@@ -79,7 +79,7 @@ def _programs_of_subject(plan: Plan, subject: Subject, backend: str) -> Iterator
         project = subject.compose_project
         specs = {container.service: container.spec for container in (*project.nodes, *project.jobs)}
         for spec in specs.values():
-            if "build" in spec:  # also hash the sources, because older runs have only those to compare with
+            if "build" in spec:  # also hash the sources, because a stored run may have only those to compare with
                 yield from _directory_program(Path(spec["build"]["context"]), ("",))
     elif images:
         words = tuple(map(redact, commands[0].words)) if commands else ()

@@ -6,8 +6,6 @@ so that the faults meet the work that the subject really does.  There are two so
 - For an object that accepts any write at any time, such as a register, the plan has spare writes in `fault_writes`.
 - Other requests, such as those of a lock, a queue or a user's workload, must keep an order that only their client
   knows.  So the fault has a client send its next planned request ahead of time.
-
-Plans of earlier releases have no `fault_writes`.  Their faults send only plain writes of new numbers.
 """
 
 from __future__ import annotations
@@ -31,12 +29,12 @@ class WorkloadRequests:
 
     def __init__(self, plan: Plan, clients: Clients, *, first_value: int) -> None:
         has_planned_requests = any(operation.object for operation in plan.operations)
-        self.can_send_early = has_planned_requests and plan.fault_writes is not None and plan.commands is None
+        self.can_send_early = has_planned_requests and plan.commands is None
         self.last_value = first_value
         """The integer in the latest write that `next_write` has returned."""
         self._clients = clients
         self._absent_actions = plan.absent_actions  # the actions that the subject does not implement
-        self._spare_writes = {name: deque(drafts) for name, drafts in (plan.fault_writes or {}).items()}
+        self._spare_writes = {name: deque(drafts) for name, drafts in plan.fault_writes.items()}
         self._values = count(first_value)
 
     def next_write(self, entry: ObjectEntry, *, unconditional: bool = True) -> Draft:

@@ -5,7 +5,7 @@
     versions.py       the versions of Python and of packages, for that header
     store.py          the directory of each run, and the other files of the store
     packed.py         the manifest of a folder that `knhk pack` has written
-    old_verdicts.py   reads the verdicts of releases up to 0.4.0
+    old_verdicts.py   upgrades a stored verdict to today's form
 
 These modules derive data from a finished run:
 

@@ -82,6 +82,6 @@ def transport_of(plan: Plan, backend: str, subject: SubjectEntry | None) -> str:
     """
     if has_virtual_time(backend) or (subject is not None and subject.maelstrom):
         return ""
-    # Plans of early releases have no `recovery`.  In them, only programs with an adapter were watched by plain reads.
+    # Without a `recovery`, take plain reads for the sign of an adapter.
     has_adapter = plan.recovery.operator if plan.recovery is not None else plan.adapter == "plain"
     return "" if has_adapter else plan.cluster.transport

@@ -25,6 +25,7 @@ from harness.backends.registry import has_virtual_time
 from harness.plan.bounds import Allowance, deadline_on
 from harness.plan.observation import OBSERVATIONS, observation_named
 from harness.plan.plan import Plan, byzantine_seats
+from harness.plan.stored_plan import plan_in_header
 from harness.project import in_project
 from harness.run.programs.record import programs_on
 from harness.run.records.recorder import fault_entry
@@ -94,7 +95,7 @@ def header_for(
 
 
 def _format_for(plan: Plan) -> int:
-    """Return the oldest history format that can hold the run, so that older releases can read it if possible."""
+    """Return the history's format, which says whether it has links as blocks."""
     for planned in plan.faults:
         if isinstance(planned.fault, LinksFault) and isinstance(planned.fault.links, LinkBlocks):
             return BLOCKS_FORMAT
@@ -127,7 +128,7 @@ def contradiction(header: Header) -> str | None:
     if not header.plan:
         return None
     try:
-        plan = msgspec.convert(header.plan, Plan)
+        plan = plan_in_header(header.plan)
     except msgspec.ValidationError as error:
         return f"plan: {error}"
     if plan.adapter not in OBSERVATIONS:

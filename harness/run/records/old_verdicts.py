@@ -12,10 +12,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
 
 import msgspec
 from msgspec.structs import replace
 
+from checkers.history import FIRST_LINE, HistoryError, read_header
 from checkers.verdict import Anomaly, CheckResult, Remark, Verdict, not_tested
 
 _NOT_TESTED = re.compile(r"\b(was|were|so) not (checked|tested|judged)\b")
@@ -34,6 +37,15 @@ class _RemarksOnly(msgspec.Struct):
 def is_old(stored: bytes) -> bool:
     """Return whether the JSON of a well-formed verdict lacks `remarks`.  Releases after 0.4.0 always write that key."""
     return not msgspec.json.decode(stored, type=_RemarksOnly).remarks
+
+
+def with_lines(old: Verdict, history: Path) -> Verdict:
+    """Return the old verdict with each event cited by its line.  The first release of 0.1.0 cited it by its index."""
+    with suppress(OSError, HistoryError):  # whoever needs the history reports that
+        if "machine" not in read_header(history).versions:
+            for anomaly in (anomaly for result in old.results for anomaly in result.anomalies):
+                anomaly.events[:] = [index + FIRST_LINE for index in anomaly.events]
+    return old
 
 
 def with_data(old: Verdict) -> Verdict:
@@ -62,7 +74,7 @@ def _remarks(notes: Iterable[str]) -> Iterator[Remark]:
 
 
 def _with_exception(old: Anomaly) -> Anomaly:
-    """Add the name of the exception to a crash without a `cause`.  That name is what tells such crashes apart."""
+    """Add the name of the exception to a crash without a `cause`.  It tells such crashes apart in fingerprints."""
     exception = _EXCEPTION.search(old.message)
     if "cause" in old.data or exception is None:
         return old

@@ -237,8 +237,7 @@ class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     `untested` names the checkers and actions that the run did not test.  `sometimes` says for each situation that
     should sometimes occur whether it did.  `transport` is empty if the nodes used none of the harness's transports.
 
-    Lines of old releases lack some fields, which are then None: `subject` in 0.1.0, `untested` up to 0.2.0, and
-    `transport` up to 0.3.0.
+    A field that is None was not recorded.
     """
 
     campaign: str
@@ -375,7 +374,7 @@ def messages_if_readable(run: Path | None) -> Messages | None:
 
 
 def read_trace_hash(run: Path) -> str | None:
-    """Return the stored trace hash, or None.  Only invalid simulated runs have one, and only since 0.7.0."""
+    """Return the stored trace hash, or None.  Only invalid simulated runs have one."""
     with suppress(OSError):
         return (run / TRACE_HASH).read_text(encoding="ascii", errors="replace").strip() or None
     return None
@@ -387,7 +386,9 @@ def read_verdict(run: Path) -> Verdict:
 
 
 def read_verdict_file(path: Path) -> Verdict:
-    """Read a verdict.json of any release.  Raises BadInput."""
+    """Read a verdict.json.  Raises BadInput."""
     stored = read_bytes(path)
     verdict = decode(stored, Verdict, msgspec.json.decode, source=str(path), kind="a verdict")
-    return old_verdicts.with_data(verdict) if old_verdicts.is_old(stored) else verdict
+    if old_verdicts.is_old(stored):
+        return old_verdicts.with_data(old_verdicts.with_lines(verdict, path.with_name(HISTORY)))
+    return verdict

@@ -43,8 +43,6 @@ def versions() -> dict[str, str]:
 
 def changes_since(stored: Mapping[str, str]) -> list[str]:
     """Return a phrase for each difference from a stored run's versions that could give a replay another trace."""
-    if "machine" in stored:  # before 0.7.0, only this line had the kernel
-        stored = {"kernel": stored["machine"].partition(",")[0], **stored}
     here = versions()
     changed = [part for part in TRACE_DEPENDS_ON if part in stored and stored[part] != here[part]]
     return [f"{part} is {here[part]} here and was {stored[part]}" for part in changed]

@@ -32,7 +32,7 @@ from harness.search.failures.signature import FailureSignature, signature_of
 from harness.search.known_bugs.corpus_entry import best_evidence, unexpected_anomalies
 from harness.search.seeds.skipped_runs import why_skipped
 from harness.shrink.smallest import UNFINISHED
-from harness.subjects.subject import REFERENCE, Subject
+from harness.subjects.subject import Subject
 from harness.support.errors import BadInput
 from harness.support.output import plain
 from harness.support.places import HARNESS
@@ -174,9 +174,8 @@ def _other_subject(run: Path, subject: Subject) -> str | None:
     The name is "" if both subjects come with the harness, because the output need not mention that case.
     """
     header = _header_of(run)
-    if header.subject is None:  # 0.1.0 named no subject, but its simulator ran only the reference mesh
-        is_same_subject = subject.file is REFERENCE.file and has_virtual_time(header.backend)
-        return None if is_same_subject else "a subject that the run does not name"
+    if header.subject is None:
+        return "a subject that the run does not name"
     if header.subject.identity == subject_entry(subject).identity:
         return None
     try:

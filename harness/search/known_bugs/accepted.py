@@ -36,6 +36,7 @@ from harness.fit.fit import RunTarget
 from harness.outcome.ledger import Ledger
 from harness.plan.plan import Plan
 from harness.run.execution import Result
+from harness.run.target import predates_corrections
 from harness.search.failures.signature import Symptom, symptoms_of
 from harness.search.known_bugs.corpus_entry import CorpusEntry
 from harness.search.known_bugs.cover import fault_kinds_in, with_only_kinds, without_kinds
@@ -92,8 +93,14 @@ class AcceptedBugs:
         - "shows": the bug is still there, and accepted bugs explain all symptoms of the run.
         - "fails otherwise": the run has a symptom that no accepted bug explains, whether or not this bug shows, too.
         - "gone": this bug no longer shows.  The run has passed, or has failed only with other accepted bugs.
-        - "unknown" or "cannot run": the runs came to no verdict, or the plan cannot run here.
+        - "unknown" or "cannot run": the runs prove nothing, or the plan cannot run here.
         """
+        result = self._retest(file, where)
+        if result.state == "gone" and predates_corrections(self.bugs[file].plan, where):
+            return Retest("unknown")
+        return result
+
+    def _retest(self, file: str, where: RunTarget) -> Retest:
         result = self._reproduce(file, where)
         if result.run is None or result.state not in ("shows", "fails otherwise"):
             return result

@@ -14,16 +14,17 @@ from __future__ import annotations
 
 from math import prod
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
 from checkers.verdict import Verdict
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.explain.render import causes, failing_anomalies
-from harness.plan.check import check_plan
+from harness.plan.old_plans import upgraded_plan
 from harness.plan.plan import Plan
-from harness.plan.reading import decode, read_bytes
-from harness.plan.stored_plan import read_plan
+from harness.plan.reading import read_json
+from harness.plan.stored_plan import check_stored_plan, read_plan
 from harness.run.records.store import PLAN, VERDICT, read_trace_hash, read_verdict
 from harness.run.target import read_replay
 from harness.search.failures.signature import Symptom, symptoms_of
@@ -58,12 +59,12 @@ class CorpusEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_
     covers: Cover | None = None
     """Which failures count as this accepted bug, as stored in the file.  The property `cover` adds a default.
 
-    This is None before 0.8.0, and if the bug was accepted by editing the file.
+    This is None if the bug was accepted by editing the file.
     """
     trace_hash: str | None = None
-    """The trace hash of the run that showed the bug.  None for real nodes, and before 0.7.0."""
+    """The trace hash of the run that showed the bug.  None if it is unknown, as on real nodes."""
     seen_with: list[str] = []
-    """The anomalies that the other checkers find in the same schedule.  Only 0.7.0 wrote this."""
+    """Further anomalies of the same schedule, for the default of `covers`."""
     crash_places: list[str] = []
     """The causes of the run's crashes, such as "KeyError apply log.py:17"."""
     before_shrinking: Plan | None = None
@@ -121,15 +122,21 @@ class CorpusEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_
 
 def read_entry(path: Path) -> CorpusEntry:
     """Read a known bug from a file of the corpus.  Raises BadInput."""
-    entry = decode(read_bytes(path), CorpusEntry, msgspec.json.decode, source=path.name, kind="an entry of the corpus")
-    check_plan(entry.plan, path.name)
+    entry = read_json(path, CorpusEntry, _with_upgraded_plans, source=path.name, kind="an entry of the corpus")
+    check_stored_plan(entry.plan, path.name)
     if entry.before_shrinking is not None:
-        check_plan(entry.before_shrinking, f"{path.name}, before_shrinking")
+        check_stored_plan(entry.before_shrinking, f"{path.name}, before_shrinking")
     require(entry.backend in BACKENDS, path.name, "backend", f"is one of {', '.join(BACKENDS)}")
     require(0 <= entry.shown <= entry.replays, path.name, "shown", "is a number from 0 to replays")
     is_blank = entry.accepted.isspace()
     require(not is_blank, path.name, "accepted", "is blank: say why the bug is accepted, or remove this key")
     return entry
+
+
+def _with_upgraded_plans(entry: Any) -> Any:
+    if not isinstance(entry, dict):
+        return entry
+    return entry | {key: upgraded_plan(entry[key]) for key in ("plan", "before_shrinking") if key in entry}
 
 
 def unexpected_anomalies(plan: Plan, verdict: Verdict) -> list[str]:

@@ -139,8 +139,8 @@ class KnownFailures:
     reproduced_by_corpus: list[StoredFailure] = field(default_factory=list)
     """The failures that needed no replay, because a bug of the corpus has the same plan, and has failed."""
     not_fixed: set[str] = field(default_factory=set)
-    """The fingerprints (names in the output) of failures that pass now, but perhaps only because a later release has
-    corrected the simulator."""
+    """The fingerprints (names in the output) of failures that pass now, but perhaps only because the simulator
+    was corrected."""
     now_accepted: set[str] = field(default_factory=set)
     """The fingerprints of failures that have turned out to be accepted bugs."""
     untested: list[StoredFailure] = field(default_factory=list)

@@ -232,7 +232,7 @@ def _store_replay(known: KnownFailures, failure: StoredFailure, bug: CorpusEntry
     """
     assert result.run is not None
     has_same_trace = bug.trace_hash is not None and result.run.trace_hash == bug.trace_hash
-    if has_same_trace and failure.run.parent.parent == known.store:
+    if has_same_trace and failure.run.parent.parent == known.store and not bug.plan.corrections:
         return failure
     directory = known.store_run(result.run)
     was_shrunk = failure.evidence != failure.run

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from random import Random
 from typing import Any, NamedTuple, Protocol
 from zlib import crc32
@@ -44,12 +45,12 @@ class Request(NamedTuple):
 class Memory:
     """What one client keeps from one operation to the next.  Only the clients of logs need it.
 
-    `log_groups` is the plan's.  `random` draws the offsets of polls, if the plan has `varied_polls`.  The next three
-    fields have, by key, what the client has read, last asked for, and committed.
+    `log_groups` is the plan's.  `random` draws the offsets of polls.  The next three fields have,
+    by key, what the client has read, last asked for, and committed.
     """
 
     log_groups: Sequence[Sequence[str]] = ()
-    random: Random | None = None
+    random: Random = field(default_factory=partial(Random, 0))
     entries: dict[str, list[Any]] = field(default_factory=dict)
     cursors: dict[str, int] = field(default_factory=dict)
     commits: dict[str, int] = field(default_factory=dict)

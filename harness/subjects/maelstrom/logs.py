@@ -59,7 +59,7 @@ def poll(op: Operation, memory: Memory) -> Conversation:
         yield from _pages_from({})
     offsets = {key: memory.cursors.get(key, 0) for key in _keys_of_group(op, memory)}
     has_entries_ahead = own in memory.delivered and offsets[own] <= memory.delivered[own][-1]
-    if has_entries_ahead and memory.random is not None:
+    if has_entries_ahead:
         offsets |= _other_offsets(offsets, own, memory.delivered, memory.random)
     pages = yield from _pages_from(offsets)
     _note_offsets(pages, memory.delivered)

@@ -126,7 +126,6 @@ class Shell:
         life: int = 0,
         log_groups: Sequence[Sequence[str]] = (),
         *,
-        varied_polls: bool = False,
         has_twin: bool = False,
     ) -> None:
         self.ready = False
@@ -134,7 +133,6 @@ class Shell:
         """The request of the start that has no reply yet; "" when the program is ready."""
         self._name = workload
         self._log_groups = log_groups
-        self._varied_polls = varied_polls
         self._has_twin = has_twin  # its program then learns of clients that the other instance has
         self._workload = NAMES[workload]
         self._node = node
@@ -211,7 +209,7 @@ class Shell:
         return {name: counts[name] for name in (OF_SERVERS, OF_CLIENTS, TO_PEERS)}
 
     def _new_client(self, *, is_of_load: bool) -> _Client:
-        random = Random(self._next_client) if self._varied_polls else None
+        random = Random(self._next_client)
         client = _Client(f"c{self._next_client}", is_of_load, Memory(self._log_groups, random))
         self._next_client += len(self._peers)
         return client

@@ -91,7 +91,3 @@ def test_a_kill_does_not_sync_the_journal(tmp_path):
     kill = {**POWER_LOSS, "disk": "keep"}
     right_after = {**POWER_LOSS, "start_s": 0.6001, "duration_s": 0.39}
     assert verdict_of(tmp_path, "pass", faults=[kill, right_after]).validity == "invalid"
-
-
-def test_an_older_plan_spares_the_whole_disk(tmp_path):
-    assert verdict_of(tmp_path, "pass", spares_only_native_files=False).validity == "unknown"

@@ -12,12 +12,12 @@ import pytest
 from harness.cli.parser import main
 from harness.explain.schedule import fingerprint
 from harness.nightly import night
-from harness.plan.plan import MACHINES
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
 from harness.run.records.store import VERDICT, RunDirectory, read_verdict
-from harness.run.target import NOT_FIXED, where_to
+from harness.run.target import MAY_DIFFER, NOT_FIXED, where_to
 from harness.search.known_bugs import corpus
+from harness.search.known_bugs.accepted import AcceptedBugs
 
 SAMPLE = Path(__file__).with_name("old_failure")
 SUBJECT, PLAN = SAMPLE / "subject.toml", read_plan(SAMPLE / "plan.json")
@@ -27,13 +27,26 @@ ENTRY = corpus.CorpusEntry("A write is lost.", ["durability/lost-write"], PLAN, 
 def test_a_replay_says_so(tmp_path, capsys):
     code = main(["replay", str(SAMPLE), "--subject", str(SUBJECT), "--store", str(tmp_path)])
     assert code in (0, 2)  # unknown if this version of Python's pool answers only after the kill
-    assert f"durability/lost-write {NOT_FIXED}" in capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert MAY_DIFFER in output and f"durability/lost-write {NOT_FIXED}" in output
 
 
-def test_only_an_old_plan_of_an_asyncio_program_is_in_doubt():
-    new = msgspec.structs.replace(ENTRY, plan=msgspec.structs.replace(PLAN, machines=MACHINES, drawn_listings=True))
-    assert NOT_FIXED in corpus.caveat(ENTRY, where_to("sim", SUBJECT))
-    assert corpus.caveat(new, where_to("sim", SUBJECT)) is corpus.caveat(ENTRY, where_to("sim", None)) is None
+@pytest.mark.parametrize(
+    ("corrections", "doubts"), [((), [False, False]), (("asyncio",), [True, False]), (("all",), [True, True])]
+)
+def test_a_pass_is_in_doubt_if_the_simulator_was_corrected_for_that_subject(corrections, doubts):
+    entry = msgspec.structs.replace(ENTRY, plan=msgspec.structs.replace(PLAN, corrections=corrections))
+    assert [bool(corpus.caveat(entry, where_to("sim", subject))) for subject in (SUBJECT, None)] == doubts
+
+
+def test_a_run_of_an_old_plan_is_a_run_of_today():
+    assert PLAN.corrections == ("all",)
+    assert execute(PLAN, subject=where_to("sim", SUBJECT).subject).plan.corrections == ()
+
+
+def test_an_accepted_bug_is_not_called_gone():
+    accepted = AcceptedBugs({"kept.json": msgspec.structs.replace(ENTRY, accepted="It is rare.")})
+    assert accepted.retest("kept.json", where_to("sim", SUBJECT)).state == "unknown"
 
 
 @pytest.fixture
@@ -46,7 +59,8 @@ def nights(tmp_path, monkeypatch):
     failure, name = fingerprint(PLAN, read_verdict(SAMPLE)), "20260101T010000Z"
     run = RunDirectory(Path("nights", name, "outage/run-0"))
     execute(PLAN, subject=where_to("sim", SUBJECT).subject, directory=run)  # the sample has no history
-    shutil.copy(SAMPLE / VERDICT, run.path)
+    for file in (VERDICT, "plan.json"):
+        shutil.copy(SAMPLE / file, run.path)
     last = night.Night(name=name, subject="program", next_seed=1, failures=[failure], parts=[], figures={})
     Path("nights", night.NIGHTS).write_bytes(msgspec.json.encode(last) + b"\n")
     monkeypatch.setattr(night, "bundled", dict)

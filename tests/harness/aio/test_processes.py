@@ -4,11 +4,9 @@ import os
 from contextlib import closing
 from pathlib import Path
 
-import msgspec
 import pytest
 
 import knhk
-from harness.plan import compiler
 from tests.harness.aio.programs_here import a_program, run_alone, starting_with
 from tests.harness.namespaces.servers_here import needs_namespaces
 
@@ -89,12 +87,3 @@ def test_a_kill_releases_the_database_locks_of_all_threads(scenes, place):
             pass
         assert cluster[0].invoke("insert", value=place) == 1
     assert not any("the writer has gone on" in log.read_text() for log in scenes.parent.rglob("log.txt"))
-
-
-def test_a_plan_of_an_earlier_version_keeps_its_pid(tmp_path, monkeypatch):
-    line = "assert os.getpid() < 1 << 22"
-    subject = a_program(tmp_path, starting_with(line))
-    with pytest.raises(knhk.BadInput, match="AssertionError"):
-        run_alone(subject)
-    monkeypatch.setattr(compiler, "MACHINES", msgspec.structs.replace(compiler.MACHINES, corrections_0_4=False))
-    assert run_alone(subject).verdict.validity == "valid"

@@ -2,7 +2,6 @@
 
 from contextlib import closing
 
-import msgspec
 import pytest
 
 import knhk
@@ -147,10 +146,3 @@ def test_a_smallest_schedule_names_late_wakeups_only_if_it_needs_them(tmp_path, 
     lines = schedule_lines(smallest, EventWords(run_again(smallest, subject).history))
     needs_them = LOST not in failing_anomalies(run_again(with_punctual_loops(smallest), subject).verdict)
     assert ("wakes up to 10 ms late" in lines[0]) == needs_them == (method == "racing")
-
-
-def test_a_stored_plan_takes_one_event_at_a_time(tmp_path):
-    subject = sets(tmp_path, "racing")
-    plan = with_punctual_loops(run_alone(subject, **LOAD).plan)
-    stored = msgspec.structs.replace(plan, machines=msgspec.structs.replace(plan.machines, corrections_0_4=False))
-    assert run_again(stored, subject).verdict.validity == "valid"

@@ -14,7 +14,8 @@ from harness.explain.schedule import schedule_lines
 from harness.fit.fit import RunTarget, plan_for
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
-from harness.plan.plan import Plan, byzantine_seats
+from harness.plan.plan import byzantine_seats
+from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
@@ -105,11 +106,11 @@ def test_no_link_is_surely_cut_or_surely_open_during_scenes():
     assert not any(span.begin <= middle < span.end for span in reach.connected(3)[1])
 
 
-def test_a_plan_from_before_scenes_is_stored_and_replayed_as_then():
-    stored = Path(__file__).with_name("twins_of_0_5_0.json").read_bytes()
-    plan = msgspec.json.decode(stored, type=Plan)
-    assert json.loads(msgspec.json.encode(plan.faults)) == json.loads(stored)["faults"]
-    assert execute(plan, subject=read_subject(Path(slots("Voter")))).trace_hash == "d6efec1a0c3eca8a7a3133746365f1e7"
+def test_a_plan_from_before_scenes_keeps_its_faults_and_replays():
+    stored = Path(__file__).with_name("twins_of_0_5_0.json")
+    plan = read_plan(stored)
+    assert json.loads(msgspec.json.encode(plan.faults)) == json.loads(stored.read_bytes())["faults"]
+    assert execute(plan, subject=read_subject(Path(slots("Voter")))).as_expected
 
 
 def test_the_swarm_has_f_twins_and_is_skipped_without_the_claim():

@@ -1,14 +1,11 @@
 """Whole runs find the mistakes that ext4 punishes, in a server and in an asyncio program."""
 
 import pytest
-from msgspec.structs import replace
 
 import knhk
-from harness.cli.parser import main
 from harness.fit.fit import plan_for
-from harness.plan.plan import encode_plan
 from harness.run.execution import execute
-from harness.run.target import MAY_DIFFER, where_to
+from harness.run.target import where_to
 from tests.harness.disks.nodes import HERE, needs_images, needs_servers
 
 ADAPTERS = {"server": "store_server.py", "program": "stores.py"}
@@ -87,22 +84,9 @@ def test_a_real_power_loss_that_empties_a_file_names_the_mount_option(tmp_path):
     ("kind", "store"),
     [pytest.param("server", "TakesTheFirstListed", marks=needs_servers), ("program", "TakesTheLastListed")],
 )
-def test_a_new_plan_finds_trust_in_a_listing_and_a_stored_plan_keeps_its_order(tmp_path, kind, store):
+def test_a_plan_finds_trust_in_a_listing(tmp_path, kind, store):
     plan, where = plan_of(tmp_path, kind, store, [POWER_LOSS])
     assert "lost-write" in anomalies(verdict_of(plan, where))
-    assert verdict_of(replace(plan, drawn_listings=False), where).validity == "valid"
-
-
-@pytest.mark.parametrize("is_new", [True, False])
-@pytest.mark.parametrize(
-    ("kind", "faults"), [("program", [POWER_LOSS]), pytest.param("server", [], marks=needs_servers)]
-)
-def test_only_the_replay_of_an_older_plan_may_differ(tmp_path, capsys, is_new, kind, faults):
-    plan, where = plan_of(tmp_path, kind, "Snapshots", faults)
-    stored = tmp_path / "plan.json"
-    stored.write_bytes(encode_plan(replace(plan, drawn_listings=is_new)))
-    assert main(["replay", str(stored), "--subject", str(where.subject.file), "--store", str(tmp_path / "store")]) == 0
-    assert (MAY_DIFFER in capsys.readouterr().out) != is_new
 
 
 class TestAbsentCalls:

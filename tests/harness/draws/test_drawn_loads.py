@@ -46,7 +46,7 @@ def test_failed_syncs_are_common_in_clusters():
     assert sum(any("disk-sync" in planned.fault.needs() for planned in plan.faults) for plan in drawn) >= 8
 
 
-def test_scenes_send_transactions_that_write_several_keys_but_not_in_an_older_plan(tmp_path):
+def test_scenes_send_transactions_that_write_several_keys(tmp_path):
     where = box(tmp_path, type="list-append")
     (plan,) = plans("swarm-scenes", where, 1, outline=False)
 
@@ -56,7 +56,6 @@ def test_scenes_send_transactions_that_write_several_keys_but_not_in_an_older_pl
         return max(len(set(written_keys(op.value))) for op in run.evidence.operations if "scene" in op.process)
 
     assert most_keys(plan) > 1
-    assert most_keys(replace(plan, fault_writes=None)) == 1
 
 
 @pytest.mark.parametrize("name", ["swarm-scenes", "swarm-ambush"])

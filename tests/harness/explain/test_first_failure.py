@@ -13,7 +13,7 @@ from harness.explain import show
 from harness.explain.conditions import condition_lines
 from harness.explain.event_choice import around
 from harness.explain.event_words import EventWords
-from harness.explain.maelstrom_words import MESSAGES_SHOWN, claim_text, words_of_workload
+from harness.explain.maelstrom_words import MESSAGES_SHOWN, words_of_workload
 from harness.explain.schedule import schedule_lines, shrunk_failure
 from harness.fit.fit import SIMULATOR, plan_for
 from harness.plan.campaign import campaign_from
@@ -97,12 +97,6 @@ def test_a_shrunk_failure_counts_its_steps(run):
     words = words_of_workload("broadcast")
     assert shrunk_failure("a/b: add, add", plan, words) == "a/b, shrunk to 2 steps: broadcast, broadcast"
     assert shrunk_failure("crashes/crash (Error: no)", plan) == "crashes/crash (Error: no)"
-
-
-def test_an_older_plan_of_a_maelstrom_program_has_the_claim_of_its_workload(run):
-    old = {"shows": "In node, each gset converges to the result of its acknowledged writes."}
-    assert "gset" not in claim_text(replace(of_maelstrom(run.history).header, plan=old))
-    assert claim_text(replace(run.history.header, plan=old)) == old["shows"]
 
 
 def test_stalls_last_as_long_as_the_load(run):

@@ -50,7 +50,7 @@ def test_each_bug_is_found_and_the_correct_node_passes(tmp_path, workload, bugs)
         assert any(validity(tmp_path, workload, bug, seed) == "invalid" for seed in range(4)), bug
 
 
-def test_a_poll_asks_for_several_keys_at_different_offsets_unless_its_plan_is_older():
+def test_a_poll_asks_for_several_keys_at_different_offsets():
     def asked_for(random):
         memory, asked = Memory([["log0", "log0-2"]], random), []
         for offset in (0, 3, 3, 3):
@@ -65,7 +65,6 @@ def test_a_poll_asks_for_several_keys_at_different_offsets_unless_its_plan_is_ol
                     )
         return asked[2:]
 
-    assert asked_for(None) == [{"0": 3, "2": 0}] * 3
     others = {offsets["2"] for offsets in asked_for(Random(0))}
     assert len(others) > 1 and others <= set(range(9)) - {3}
 

@@ -42,7 +42,7 @@ WITHOUT_AIO = "import ctypes, os; ctypes.CDLL(None).syscall(425, 1, 0); print('n
 
 def test_a_machine_holds_exactly_the_calls_that_the_table_gives_it(tmp_path, monkeypatch):
     loop, place = Loop(), cluster_of(1, (), tmp_path, None, {})[0]
-    network = Interface(loop, place, Lan(strict=True), Random(0), transmit=Mock())
+    network = Interface(loop, place, Lan(), Random(0), transmit=Mock())
     disk = Directory(Random(0), place.data, loop, sync_ns_max=0, follows_changes=True)
     monkeypatch.setattr(program, "Program", Mock())
     machine = program.Machine(

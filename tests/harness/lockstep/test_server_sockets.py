@@ -9,6 +9,7 @@ from textwrap import dedent
 
 import pytest
 
+from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.kernel.machine.file_attributes import FileAttributes
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
 from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities
@@ -46,7 +47,7 @@ class TwoMachines:
 
     def __init__(self, directory):
         self.loop, self.lines, self.endings, self._programs = Loop(), [], [], []
-        lan = Lan(strict=True)
+        lan = Lan()
         log = Log(lambda name, at, data: self.lines.append(data["text"]))
         self.machines = []
         for number in range(2):
@@ -59,7 +60,7 @@ class TwoMachines:
                 FileAttributes(),
                 NamedPipes(),
             )
-            self.machines.append(Machine(self.loop, place, network, disk, *files, log, Random(0)))
+            self.machines.append(Machine(self.loop, place, network, disk, *files, log, Random(0), ListingOrder(0, 0)))
 
     def _transmit(self, sender, agent, frame):
         name = self.machines[sender].place.name.encode()

@@ -149,7 +149,13 @@ def test_trends_and_open_failures_go_on_under_the_new_name(tmp_path):
         figure = f"convergence in ms: {campaign} on docker over TCP"
         failure = f"{campaign}: unknown, expected valid"
         places = {failure: (campaign, "docker")}
-        facts = {"failures": [failure], "seen_in": places, "untested": places, "disturbed": [figure]}
+        facts = {
+            "failures": [failure],
+            "seen_in": places,
+            "untested": places,
+            "disturbed": [figure],
+            "concluded": "failed",
+        }
         return Night(name=name, subject="mesh", next_seed=1, parts=[], figures={figure: 7.0}, **facts)
 
     append_line(tmp_path / NIGHTS, stored("first", "the-order"))

@@ -12,7 +12,7 @@ from harness.outcome.conclusion import conclude
 from harness.outcome.junit import write_junit
 from harness.outcome.ledger import Check, ExpectedClaim, Ledger
 from harness.outcome.outcome import Judged, LeftOut, Lost, WhyLost
-from harness.outcome.rules import RULES, FormerName, RuleName
+from harness.outcome.rules import RULES, RuleName
 from tests.harness.outcome.outcomes import ledger_with, run
 
 CAMPAIGNS = ("short", "swarm")
@@ -160,6 +160,6 @@ def test_only_a_claim_that_can_be_tested_must_be(claim, tested, result):
 
 
 def test_each_name_of_a_rule_has_its_row_and_a_limited_rule_has_a_cure():
-    assert set(RULES) == set(get_args(RuleName)) - set(get_args(FormerName))
+    assert set(RULES) == set(get_args(RuleName))
     limited = [rule for rule in map(RULES.get, LEAVING_OUT) if not rule.limit.allows(100, 0, named=False)]
     assert limited and all(rule.advice for rule in limited)

@@ -2,15 +2,12 @@
 
 from types import SimpleNamespace
 
-import msgspec
 import pytest
 from msgspec.structs import replace
 
 from checkers.verdict import CheckResult
 from harness.fit.availability import service_stops as stops
 from harness.fit.fit import plan_for
-from harness.outcome.conclusion import conclude
-from harness.outcome.ledger import Ledger
 from harness.outcome.rules import RULES, Attempt, lacks_only_answers, max_attempts, rule_for
 from harness.run.execution import TRIES
 from tests.harness.search.test_swarms import campaign, example
@@ -114,12 +111,6 @@ def test_the_plan_says_whether_a_service_may_stop(name, where, stop):
     assert stops.why_service_may_stop(plan, where.subject, campaign=ours) == stop
     for_a_user = stops.why_service_may_stop(plan, where.subject, campaign=replace(ours, is_bundled=False))
     assert for_a_user == (stops.NO_QUORUM if ours.is_swarm else None)
-
-
-@pytest.mark.parametrize("name", ["one-node-undecided", "poor-network", "clients-waited", "role-away"])
-def test_a_stored_ledger_with_a_former_rule_still_has_its_result(name):
-    stored = {"campaigns": {"halves": {"passed": 1, "left_out": {name: 9}, "details": {name: "idle"}}}}
-    assert conclude(msgspec.convert(stored, Ledger)).result == "passed"
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ from harness.pack.tries import Tries, conclusion, tries_needed
 from harness.plan.campaign import campaign_from
 from harness.run.programs.builds import sha256_of, version_of
 from harness.run.programs.record import programs_on
-from harness.run.records.versions import changes_since, versions
+from harness.run.records.versions import versions
 from harness.search.known_bugs import nearby
 from harness.search.known_bugs.nearby import seed_variants
 from harness.subjects.subject import read_subject
@@ -73,11 +73,6 @@ def test_a_replay_with_another_trace_names_the_kernel_and_the_processor(project,
         f"the trace hash is not that of the stored run: kernel is Linux 9.9 here and was {before['kernel']},"
         f" processor is abacus here and was {before['processor']}"
     ) in " ".join(replayed(run, capsys)[2].split())
-
-
-def test_the_kernel_of_an_older_run_is_read_from_its_machine():
-    (change,) = changes_since({"machine": "Linux 2.6.32, x86_64, 2 cores"})
-    assert change == f"kernel is {versions()['kernel']} here and was Linux 2.6.32"
 
 
 @pytest.mark.usefixtures("few_nearby_schedules")

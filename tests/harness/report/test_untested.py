@@ -67,4 +67,4 @@ def test_the_report_says_in_how_many_runs_and_when_it_does_not_know(tmp_path):
     (tmp_path / "counted.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
     index = write_report(tmp_path)
     assert "cas | <b>a on sim (1 of 2 runs)" in text_of(index)
-    assert "an earlier version counted these runsold on sim" in text_of(index)
+    assert "not recorded for these runsold on sim" in text_of(index)

@@ -141,10 +141,3 @@ def test_the_wait_for_a_backlog_has_a_limit(run, monkeypatch):
     monkeypatch.setattr("harness.run.after_heal.observer.BACKLOGS_MAX", 0)
     monkeypatch.setattr("harness.run.forked._has_code_of_user", lambda plan: True)  # keeps the runner in this process
     assert "durability/late" in failing_anomalies(run(options=SLOW_WORKER).verdict)
-
-
-def test_a_plan_of_an_earlier_release_does_not_wait(run):
-    def as_stored(plan):
-        return replace(plan, recovery=replace(plan.recovery, awaits_writes=False))
-
-    assert waited_s(run(options="batch_s = 2.5", change=as_stored)) < 0.1

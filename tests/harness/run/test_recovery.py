@@ -233,15 +233,13 @@ def test_a_refused_write_that_took_effect_is_named(tmp_path):
     assert "had refused that write with 'too slow'" in message
 
 
-def test_only_the_kinds_of_writes_that_were_served_follow_and_not_in_an_older_plan(tmp_path):
+def test_only_the_kinds_of_writes_that_were_served_follow(tmp_path):
     def sent(outcome):
         assert outcome.verdict.validity == "valid"
         return {op.action for op in outcome.evidence.recovery}
 
     outcome = run(tmp_path)
     assert sent(outcome) == {"write", "read", "cas"} and all(op.ok for op in outcome.evidence.recovery)
-    older = replace(outcome.plan, recovery=replace(outcome.plan.recovery, each_write=False, repeats_load=False))
-    assert sent(execute(older, subject=read_subject(tmp_path / "subject.toml"), repeat=False)) == {"write", "read"}
     (tmp_path / "other").mkdir()
     assert sent(run(tmp_path / "other", more="Subject.cas = None")) == {"write", "read"}
 

@@ -4,7 +4,6 @@ import shutil
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
 import knhk
 from checkers.service.repeated_load import series_of
@@ -71,12 +70,6 @@ def test_a_lock_that_may_be_held_must_still_be_answered(tmp_path):
     outcome = run(tmp_path, "assert self.now < 1.5 or keys != ('lease0',)", type="lease")
     (anomaly,) = result_of(outcome, "recovery").anomalies
     assert (anomaly.data["object"], anomaly.data["action"]) == ("lease0", "acquire")
-
-
-def test_an_older_plan_repeats_no_load(tmp_path):
-    plan = run(tmp_path, refuses(f"{LATER} and action == 'poll'"), type="log").plan
-    older = replace(plan, recovery=replace(plan.recovery, repeats_load=False))
-    assert execute(older, subject=read_subject(tmp_path / "subject.toml")).verdict.validity == "valid"
 
 
 def test_a_key_that_is_free_again_within_the_deadline_is_valid(tmp_path):

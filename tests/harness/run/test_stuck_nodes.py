@@ -4,7 +4,6 @@ import shutil
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
 import knhk
 from checkers.compose import check
@@ -67,13 +66,6 @@ def test_nodes_that_each_show_only_their_own_new_write_differ(tmp_path):
 @pytest.mark.parametrize("type", TYPES)
 def test_a_new_write_has_a_whole_deadline_to_arrive(tmp_path, type):
     assert run(tmp_path, f"{NODE_2_STOPS} or self.now > written_at + 9", type=type).verdict.validity == "valid"
-
-
-def test_an_older_plan_and_its_history_keep_their_verdict(tmp_path):
-    plan = run(tmp_path, NODE_2_STOPS).plan
-    older = replace(plan, recovery=replace(plan.recovery, reads_new_writes=False, repeats_load=False))
-    outcome = execute(older, subject=read_subject(tmp_path / "subject.toml"), repeat=False)
-    assert outcome.verdict.validity == "valid" and len(outcome.evidence.recovery) == 6
 
 
 GONE = "if self.now > 2: raise LookupError('no such stream')"

@@ -143,7 +143,7 @@ def test_nodes_of_two_versions_name_each_other_once_and_say_which_to_upgrade(tmp
                 await until(lambda: present._server.transport_counters().get("other-version", 0) >= 3)
                 assert present.peers() == later.peers() == []
         (line,) = said(caplog, present, "")
-        assert f"refuses node {later.id[:8]} at {at[1]}: it runs a later release" in line
+        assert f"refuses node {later.id[:8]} at {at[1]}: it speaks a newer protocol" in line
         assert line.endswith("upgrade this node")
         assert len(said(caplog, later, f"refuses node {present.id[:8]} at {at[0]}")) == 1
         assert not said(caplog, later, "secret")

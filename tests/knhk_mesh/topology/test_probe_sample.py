@@ -2,7 +2,6 @@
 
 import pytest
 
-from harness.plan.compiler import PROBE_SAMPLE
 from knhk_mesh.formats.frames import Echo, Probe
 from knhk_mesh.requests import Status, Written
 from tests.knhk_mesh.discovery.test_exchange import Mesh
@@ -26,10 +25,6 @@ def changes(shell, number):
     return [change["to"] for change in shell.told(number, "state")]
 
 
-def test_simulated_nodes_probe_as_much_as_real_ones():
-    assert Shell(1).nodes[0].config.probe_sample == PROBE_SAMPLE
-
-
 def test_the_defaults_measure_every_static_peer():
     assert measured(run(Shell(5)), 0) == {1, 2, 3, 4}
 
@@ -46,7 +41,7 @@ def test_a_round_of_probes_does_not_grow_with_the_mesh():
     before = dict(shell.nodes[0].outbox.sent)
     shell.pulse()
     sent = shell.nodes[0].outbox.sent
-    assert 1 <= sent["probe"] - before["probe"] <= PROBE_SAMPLE + 1
+    assert 1 <= sent["probe"] - before["probe"] <= Shell(1).nodes[0].config.probe_sample + 1
     assert sent["ask"] == 0
 
 
@@ -97,8 +92,3 @@ def test_a_newcomer_is_not_enrolled_and_its_invented_echo_measures_nothing():
     assert mesh.nodes[0].outbox.sent["echo"] == 1
     assert [record for record in mesh.journals[0] if record.kind == "enrolled"] == []
     assert measured(mesh, 0) == set()
-
-
-def test_a_node_of_a_stored_plan_sends_no_probes():
-    shell = run(Shell(3, probe_sample=0), lose=lambda source, target: True)
-    assert (shell.nodes[0].outbox.sent["probe"], shell.state(0)) == (0, "healthy")

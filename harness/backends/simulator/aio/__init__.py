@@ -20,9 +20,6 @@ A killed node is neither continued nor freed, so no `finally` runs.  Its memory 
 The runner moves to that process, unless a script or a user's fault drives the run (`harness.run.forked`).  A node calls
 its host directly there, which is faster than to return effects as a class without I/O does.
 
-An older plan runs without the patches that were added later.  To replace a native call shifts the places where threads
-are preempted, so the plan would not replay.
-
 Native code passes the patches:
 
     native.py              denies it network sockets, by an empty network namespace.  Where the process cannot have

@@ -43,9 +43,8 @@ from harness.backends.simulator.aio import (
 from harness.backends.simulator.aio.disk import databases, file_calls, own_folders
 from harness.backends.simulator.aio.host import call_apart
 from harness.backends.simulator.aio.launcher import WITH_SPARES
-from harness.backends.simulator.aio.modules import Finder, run_at_once
+from harness.backends.simulator.aio.modules import Finder
 from harness.backends.simulator.aio.net import authorities, c_ares, descriptor_calls, openssl, tls
-from harness.backends.simulator.aio.patching import undo_corrections
 from harness.backends.simulator.aio.remote import AsyncioRemote
 from harness.backends.simulator.aio.spares import Spares
 from harness.backends.simulator.forked.channel import RunEnd
@@ -105,18 +104,14 @@ def make_remote(
     channel: RunEnd, subject: Subject, directory: Path, begin: Callable[[], None], plan: Plan
 ) -> AsyncioRemote:
     begin()
-    if not plan.machines.corrections_0_4:
-        undo_corrections()
     return AsyncioRemote(channel, plan, subject, directory)
 
 
-def install_patches(plan: Plan, subject: Subject, root: Path, spares: Spares) -> None:
+def install_patches(subject: Subject, root: Path, spares: Spares) -> None:
     """The order matters: a later patch of a function wraps the earlier ones."""
-    watches_imports = plan.machines.corrections_0_4  # the launcher keeps plans that differ in this from one process
-    finder = Finder(subject.shared_modules, spares.run_module if watches_imports else run_at_once)
-    if watches_imports:
-        import_effects.install(root)
-        authorities.install()
+    finder = Finder(subject.shared_modules, spares.run_module)
+    import_effects.install(root)
+    authorities.install()
     for part in (
         ambient,
         thread_calls,
@@ -129,11 +124,13 @@ def install_patches(plan: Plan, subject: Subject, root: Path, spares: Spares) ->
         native,
         openssl,
         tls,
+        macos,
+        c_ares,
+        processes,
+        procfs,
+        native_waits,
+        databases,
     ):
-        part.install()
-    macos.install()
-    c_ares.install()
-    for part in (processes, procfs, native_waits, databases):  # last, since `undo_corrections` removes later patches
         part.install()
     audit_hook.install()
 
@@ -148,7 +145,7 @@ def main(root: Path, runs: dict[int, Path]) -> None:
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.chdir(tempfile.mkdtemp(dir=root))
     spares = Spares(root / "imports")
-    install_patches(plan, subject, root, spares)
+    install_patches(subject, root, spares)
     lend_names(directories_of(plan, subject))
     import_program = partial(preload, plan, subject, root)
     imports_before_fork = macos.may_fork_after(import_program)

@@ -58,9 +58,7 @@ class Life(Protocol):
 
     now: int
     uptime_ns: int
-    executor_threads: bool
     may_stand_still: bool
-    gathers_events: bool
     busy_slots: BusySlots
     entropy: Random
     exceptions: Exceptions
@@ -162,9 +160,7 @@ class NodeLoop(Numbered, BaseSelectorEventLoop):
         is_process_pool = type(executor).__module__ == f"{futures.__name__}.process"
         if is_process_pool:  # a node has no child processes, so its jobs run in the node
             executor = None
-            has_thread = node.threads.in_use
-        else:
-            has_thread = executor is not None or node.executor_threads or node.threads.in_use
+        has_thread = node.threads.in_use or not is_process_pool
         # asyncio resolves names in its executor.  Only a fault lets that block, and a thread slows down the whole run.
         if func in (socket.getaddrinfo, socket.getnameinfo):
             has_thread = has_thread and node.stack.has_late_look_ups()
@@ -313,10 +309,9 @@ class ThreadLoop(NodeLoop):
         """A thread takes some time to wake, so it finds all events of one instant.  `wakeups` has the other rules."""
         node = self._node
         self._waiters.wait(None, "events")
-        if node.gathers_events:
-            if late_ns := node.busy_slots.delay(node.now):
-                node.block(late_ns)
-            put_timers_last(self.ready)
+        if late_ns := node.busy_slots.delay(node.now):
+            node.block(late_ns)
+        put_timers_last(self.ready)
 
     def _close_self_pipe(self) -> None:
         """asyncio calls this when it closes the loop."""

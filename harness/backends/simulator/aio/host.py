@@ -37,9 +37,9 @@ from harness.backends.simulator.aio.uptime import Uptime
 from harness.backends.simulator.aio.voice import SocketTap
 from harness.backends.simulator.aio.waits import view_life
 from harness.backends.simulator.aio.wakeups import BusySlots
-from harness.backends.simulator.disk import SYNC_NS_MAX, Lost
+from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import WAITING_MAX, Host, MakeNode, Mesh, SansIO
-from harness.backends.simulator.listing_order import listing_order_of
+from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.storm import Work
 from harness.backends.simulator.tcpip.frames import UDP, content_of, refusal_of
@@ -81,7 +81,7 @@ class AsyncioHost(Host):
         self.simulator = self._loop
         self.transmit = self._transmit
         self.disk = self._make_disk(mesh, machine["sync_ns_max"])
-        self.uptime = Uptime(stream(self._seed, "uptime", number) if mesh.own_clocks else None)
+        self.uptime = Uptime(stream(self._seed, "uptime", number))
         self.lan: Lan = mesh.lan
         self.dns: NameService = mesh.dns
         mesh.hosts.append(self)
@@ -95,27 +95,18 @@ class AsyncioHost(Host):
         self.restarts = 0
         """How often the restart policy has started the program again, since the harness last started it."""
         self._started_at = 0
-        self.executor_threads = mesh.executor_threads
-        self.gathers_events = mesh.gathers_events
         self.busy_slots = mesh.busy_slots[number]
         if self.busy_slots.on_first_delay is None:  # a twin or a stranger shares the slots of the member
             self.busy_slots.on_first_delay = partial(self.tell, WOKE_LATE, {})
 
     def _make_disk(self, mesh: AsyncioMesh, sync_ns_max: int) -> Files:
-        if not mesh.slow_syncs:
-            sync_ns_max = SYNC_NS_MAX
-        strict = None
-        if mesh.strict_disks:
-            strict = stream(self._seed, "strict disk", self.number)
         return Files(
             stream(self._seed, "disk", self.number),
             mesh.new_directory(),
             lambda: self.simulator.now,
-            flush_setup=mesh.flush_setup,
-            strict=strict,
+            strict=stream(self._seed, "strict disk", self.number),
             sync_ns_max=sync_ns_max,
-            listing_order=mesh.listing_order_of(self.number),
-            spares_only_native_files=mesh.spares_only_native_files,
+            listing_order=ListingOrder(mesh.seed, self.number),
         )
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
@@ -138,7 +129,7 @@ class AsyncioHost(Host):
 
     def resume(self) -> None:
         life = self.life
-        if self.gathers_events and life is not None and life.alive and life.threads.idle:
+        if life is not None and life.alive and life.threads.idle:
             life.wakeups.sleep_through(super().resume)
         else:
             super().resume()
@@ -163,7 +154,7 @@ class AsyncioHost(Host):
         self.refused += 1
         if not self._has_power or self.displaced:
             return
-        if refusal := refusal_of(frame, strict=self.lan.strict):
+        if refusal := refusal_of(frame):
             self.transmit(self.number, sender, refusal)
 
     def _buffers(self, life: AsyncioNode, sender: bytes, frame: bytes) -> bool:
@@ -208,7 +199,7 @@ class AsyncioHost(Host):
 
     def has_started(self, life: AsyncioNode) -> None:
         """A node that starts during the run is ready when `start` has returned.  The first ones wait for `ready`."""
-        if not self.disk.awaits_ready or self._mesh.in_setup:
+        if self._mesh.in_setup:
             return
 
         def tell_ready() -> None:
@@ -300,19 +291,12 @@ class AsyncioMesh(Mesh):
         self.versions = [plan.cluster.start_as] * plan.cluster.nodes
         previous = previous_of(subject) if subject.previous else subject
         self._subjects = {"current": subject, "previous": previous}
-        self.flush_setup: bool = plan.machines.flush_setup
-        self.slow_syncs: bool = plan.machines.slow_syncs
-        self.own_clocks: bool = plan.machines.own_clocks
-        self.executor_threads: bool = plan.machines.executor_threads
-        self.gathers_events: bool = plan.machines.corrections_0_4
         self.busy_slots = [BusySlots(plan.seed, number) for number in range(plan.cluster.nodes)]
+        self.seed = plan.seed
         self._settings = plan.settings
         self._late_loops = plan.machines.late_loops
         threads.may_stall = not plan.punctual
-        self.lan = Lan(strict=plan.machines.strict_sockets)
-        self.strict_disks: bool = plan.machines.strict_disks
-        self.spares_only_native_files = plan.spares_only_native_files
-        self.listing_order_of = partial(listing_order_of, plan)
+        self.lan = Lan()
         self.in_setup: bool = True
         self.expected_exceptions = subject.expected_exceptions
         self.turns = RoleStart(subject, first_nodes(plan), self._warn)

@@ -29,7 +29,6 @@ class Launcher:
     def __init__(self, plan: Plan, subject: Subject, origin: Origin, imports: Sequence[str]) -> None:
         self.subject = subject
         self.origin = origin
-        self.watches_imports = plan.machines.corrections_0_4
         self.coverage = code_coverage.current_settings()
         self.finished_runs = 0
         self.is_retired = False
@@ -45,13 +44,12 @@ class Launcher:
     def has_ended(self) -> bool:
         return self.is_retired or bool(wait([self._socket], 0))  # `new_run` has read all that the process sends
 
-    def suits(self, plan: Plan, subject: Subject) -> bool:
-        is_alike = self.subject == subject and self.watches_imports == plan.machines.corrections_0_4
-        return is_alike and self.coverage == code_coverage.current_settings() and not self.has_ended()
+    def suits(self, subject: Subject) -> bool:
+        return self.subject == subject and self.coverage == code_coverage.current_settings() and not self.has_ended()
 
     def may_use_spares(self) -> bool:
         """Spares are learned from a run.  They are checked by the trace, so the subject must be deterministic."""
-        is_checkable = self.watches_imports and self.subject.deterministic and not self.subject.previous
+        is_checkable = self.subject.deterministic and not self.subject.previous
         return is_checkable and self.finished_runs > 0 and self.subject not in _without_spares
 
     def new_run(self, imports: Sequence[str], *, with_spares: bool = False) -> tuple[HarnessEnd, bool]:
@@ -92,7 +90,7 @@ def launcher_for(plan: Plan, subject: Subject, imports: Sequence[str]) -> Launch
     launcher = _latest
     if launcher and launcher.origin.owner != os.getpid():
         launcher = None
-    if launcher and launcher.suits(plan, subject):
+    if launcher and launcher.suits(subject):
         return launcher
     environment = origin_environment()
     if launcher and launcher.origin.suits(environment):

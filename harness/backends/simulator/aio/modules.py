@@ -57,10 +57,6 @@ RunModule = Callable[[ModuleType, str, Callable[[], None]], None]
 """Gets an empty module, its file, and the function that runs its code."""
 
 
-def run_at_once(module: ModuleType, file: str, run: Callable[[], None]) -> None:
-    run()
-
-
 class _Loader(SourceFileLoader):
     def __init__(self, name: str, path: str, run_module: RunModule) -> None:
         super().__init__(name, path)

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 
 from harness.backends.simulator.aio import running
-from harness.backends.simulator.aio.patching import correct, correct_attribute
+from harness.backends.simulator.aio.patching import patch
 from harness.backends.simulator.aio.threads import nanoseconds
 
 FIRST_PAUSE_NS, LONGEST_PAUSE_NS = 100_000, 20_000_000
@@ -61,5 +61,5 @@ class SemLock(_multiprocessing.SemLock):  # type: ignore[misc]
 
 
 def install() -> None:
-    correct(fcntl, "flock", partial(_flock, fcntl.flock))
-    correct_attribute(_multiprocessing, "SemLock", SemLock)
+    patch(fcntl, "flock", partial(_flock, fcntl.flock))
+    vars(_multiprocessing)["SemLock"] = SemLock

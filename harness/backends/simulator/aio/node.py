@@ -64,8 +64,6 @@ class Machine(Protocol):
     deferred: int
     wall_start_ns: int
     wall_offset_ns: int
-    executor_threads: bool
-    gathers_events: bool
     busy_slots: BusySlots
     simulator: Loop
     transmit: Transmit
@@ -94,7 +92,6 @@ class AsyncioNode:
         self.place = place
         self.log = host.log
         self.exceptions = host.exceptions
-        self.executor_threads = host.executor_threads
         self.entropy = entropy
         """The source of `os.urandom`, and of the kernel's own choices."""
         self.random = Random(entropy.getrandbits(128))  # the program may seed this one
@@ -110,7 +107,6 @@ class AsyncioNode:
         self.loops: dict[int, NodeLoop] = {}
         """The event loops that are not closed, by their ids."""
         self.loop = NodeLoop(self)
-        self.gathers_events = host.gathers_events
         self.busy_slots = host.busy_slots
         self.wakeups = Wakeups(self, self.loop.ready, host.simulator, host.busy_slots)
         self.kept: list[object] = []
@@ -247,7 +243,7 @@ class AsyncioNode:
         self.now = now
 
         ready, wakeups = self._ready, self.wakeups
-        if self.gathers_events and self.threads.idle:
+        if self.threads.idle:
             wakeups.before_event(now)
         try:
             if len(arguments) == 2:  # as for every frame: Python inlines a call only without *

@@ -21,7 +21,7 @@ from typing import Any
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.after_import import after_import
 from harness.backends.simulator.aio.node import AsyncioNode, lives
-from harness.backends.simulator.aio.patching import correct, patch
+from harness.backends.simulator.aio.patching import patch
 from harness.backends.simulator.aio.threads import MAIN
 
 PID_MAX_LIMIT = 1 << 22
@@ -73,7 +73,7 @@ def _kill(node: AsyncioNode, pid: int, number: int) -> None:
 def _translate_pids(owner: object, names: list[str]) -> None:
     for name in names:
         if hasattr(owner, name):
-            correct(owner, name, partial(_with_real_pid, getattr(owner, name)))
+            patch(owner, name, partial(_with_real_pid, getattr(owner, name)))
 
 
 def _adapt_psutil(psutil: Any) -> None:
@@ -85,15 +85,14 @@ def _adapt_psutil(psutil: Any) -> None:
 
 
 def install() -> None:
-    patch(os, "getpid", lambda node: node.pid)  # what an older plan gets back from `undo_corrections`
-    correct(os, "getpid", pid_of)
-    correct(os, "getppid", lambda _: PARENT_PID)
+    patch(os, "getpid", pid_of)
+    patch(os, "getppid", lambda _: PARENT_PID)
     for name in ("getpgrp", "getpgid", "getsid"):
-        correct(os, name, _leader)
+        patch(os, name, _leader)
     for name in ("kill", "killpg"):
-        correct(os, name, _kill)
+        patch(os, name, _kill)
     for name in ("getpriority", "setpriority"):
-        correct(os, name, partial(_priority, getattr(os, name)))
+        patch(os, name, partial(_priority, getattr(os, name)))
     _translate_pids(os, [name for name in vars(os) if name.startswith("sched_") and name not in _WITHOUT_PID])
     _translate_pids(resource, ["prlimit"])
     after_import("psutil", _adapt_psutil)

@@ -21,7 +21,7 @@ from typing import Any
 from harness.backends.dns.settings import RESOLV_CONF, RESOLV_CONF_TEXT
 from harness.backends.simulator.aio import processes
 from harness.backends.simulator.aio.node import AsyncioNode
-from harness.backends.simulator.aio.patching import correct, outside
+from harness.backends.simulator.aio.patching import outside, patch
 from harness.backends.simulator.aio.thread_calls import PROCESSORS
 
 RESIDENT_KIB, VIRTUAL_KIB = 64 << 10, 256 << 10
@@ -182,11 +182,11 @@ def install() -> None:
     if not Path("/proc/self/stat").exists():
         return
     for owner in (builtins, io):
-        correct(owner, "open", partial(_redirected, owner.open, "file"))
+        patch(owner, "open", partial(_redirected, owner.open, "file"))
     for name in ("open", "stat", "lstat", "access", "readlink", "scandir"):
         real = getattr(os, name)
-        correct(os, name, partial(_redirected, real, "path"))
+        patch(os, name, partial(_redirected, real, "path"))
         for abilities in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks, os.supports_effective_ids):
             if real in abilities:
                 abilities.add(getattr(os, name))
-    correct(os, "listdir", partial(_listdir, os.listdir))
+    patch(os, "listdir", partial(_listdir, os.listdir))

@@ -42,7 +42,7 @@ class AsyncioRemote(Remote):
         thread_calls.begin_run(directory.parent, self._again)
         native.begin()
         openssl.begin(plan)
-        loop = TracedLoop(payloads=not plan.machines.seeded_tls)
+        loop = TracedLoop()
         self._mesh = AsyncioMesh(plan, subject, directory)
         super().__init__(channel, plan, self._mesh, loop, label)
         self._backend.network.few_links = plan.cluster.nodes <= 50

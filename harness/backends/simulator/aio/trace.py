@@ -22,18 +22,13 @@ _OTHER_RECEIVERS = (b"twin ", b"stranger ")
 
 
 class TracedLoop(KeepingLoop):
-    __slots__ = ("_payloads",)
-
-    def __init__(self, *, payloads: bool) -> None:
-        super().__init__()
-        self._payloads = payloads
+    __slots__ = ()
 
     def note(self, entry: bytes) -> None:
-        if not self._payloads:
-            if entry[0]:  # a frame's entry begins with its time, whose first byte is 0
-                entry = self._in_words(entry)
-            else:  # leave out the frame's size and its payload
-                entry = entry[:_SIZE_AT] + entry[NOTE.size : _HEAD_END]
+        if entry[0]:  # a frame's entry begins with its time, whose first byte is 0
+            entry = self._in_words(entry)
+        else:  # leave out the frame's size and its payload
+            entry = entry[:_SIZE_AT] + entry[NOTE.size : _HEAD_END]
         self._notes.append(entry)
         if len(self._notes) >= NOTES_A_BATCH:
             self._flush()

@@ -120,8 +120,7 @@ def run(channel: RunEnd, directory: Path, *, is_isolated: bool) -> NoReturn:
         if is_isolated:
             needed = [subject.directory, *subject.maelstrom_command, *sys.path, *folders]
             isolation.furnish_namespaces(map(Path, needed))
-            if plan.scheduling and plan.scheduling.fixed_paths:
-                fix_path_of(root_of(subject.directory))
+            fix_path_of(root_of(subject.directory))
         return LockstepRemote(channel, plan, subject, make_mesh(plan, subject, directory))
 
     serve(channel, make_remote)

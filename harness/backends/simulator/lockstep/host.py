@@ -55,7 +55,7 @@ class LockstepHost(Host):
         """Why the node has ended by itself, if it has."""
         self.program: Supervised | None = None
         self._account_at_crash = joined([])
-        self._scheduling = Scheduling()
+        self._scheduling: Scheduling | None = None
         self._thread_stops: dict[str, ThreadStop] = {}  # by their faults
         self._released_thread_at: int | None = None
 
@@ -87,7 +87,8 @@ class LockstepHost(Host):
         self.program = program
         if program is not None:
             program.set_wall_offset(self._program_offset_ns())
-            program.set_scheduling(self._scheduling)
+            if self._scheduling is not None:
+                program.set_scheduling(self._scheduling)
             for stop in self._thread_stops.values():
                 program.stop_thread(stop)
 
@@ -100,7 +101,7 @@ class LockstepHost(Host):
     def clone(self, transmit: Transmit) -> Host:
         twin = super().clone(transmit)
         assert isinstance(twin, LockstepHost)
-        twin.set_scheduling(self._scheduling)
+        twin._scheduling = self._scheduling
         return twin
 
     def end_run(self) -> None:

@@ -54,8 +54,7 @@ class LockstepRemote(Remote):
 
     def _begin_load(self) -> None:
         plan = self.mesh.plan
-        if plan.scheduling:
-            self._set_scheduling(plan.scheduling)
+        self._set_scheduling(plan.scheduling or Scheduling())
         if plan.scheduling and not plan.is_open:  # stalls would slow the recovery, which has a deadline
             self._loop.at(self._loop.now + plan.load_ns, self._set_scheduling, plan.scheduling.without_stalls())
 

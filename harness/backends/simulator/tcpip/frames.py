@@ -8,10 +8,7 @@ from harness.backends.simulator.message_kinds import Content
 
 KINDS = ("UDP", "SYN", "SYN-ACK", "TCP", "FIN", "window", "ACK", "RST", "UDP", "UDP to all", "port unreachable")
 DATAGRAM, SYN, SYN_ACK, DATA, FIN, WINDOW_UPDATE, ACK, RESET, CONNECTED, TO_ALL, UNREACHABLE = range(len(KINDS))
-"""The last three exist only with `Machines.strict_sockets`.
-
-CONNECTED is a datagram of a connected socket.  Only such a socket learns of a closed port, so no other gets an answer.
-"""
+"""CONNECTED is a datagram of a connected socket.  Only that learns of a closed port, so no other gets an answer."""
 DATAGRAMS = (DATAGRAM, CONNECTED, TO_ALL)
 UDP = struct.Struct(">BHH")
 """Kind, source port and target port.  In place of the target port, TO_ALL has an index into `Lan.targets`."""
@@ -19,10 +16,10 @@ SEGMENT = struct.Struct(">BHHIII")
 """Kind, source port, target port, the connection's random id, this segment's number, and the next expected one."""
 
 
-def refusal_of(frame: bytes, *, strict: bool) -> bytes | None:
+def refusal_of(frame: bytes) -> bytes | None:
     """Return the kernel's answer to a frame that belongs to no socket."""
     kind = frame[0]
-    if strict and kind > RESET:
+    if kind > RESET:
         if kind != CONNECTED or len(frame) < UDP.size:
             return None
         _, source, target = UDP.unpack_from(frame)

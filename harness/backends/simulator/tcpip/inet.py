@@ -180,13 +180,11 @@ class InetEndpoint(Endpoint):
         source = self.address[0]
         if ":" not in ip and (source == LOOPBACK6 or self._number(V6ONLY)):
             raise os_error(errno.ENETUNREACH)
-        if stack.strict and is_loopback(source) and not (stack.is_own(ip) or is_for_all(ip)):
+        if is_loopback(source) and not (stack.is_own(ip) or is_for_all(ip)):
             raise os_error(errno.EINVAL)
         if not self.address[1]:
             self._bind(source, 0)
-        if not stack.strict:
-            source = ip if stack.is_own(ip) else stack.ip
-        elif source in (ANY, ANY6) or is_for_all(source):
+        if source in (ANY, ANY6) or is_for_all(source):
             source = self._source_towards(ip)
         return source, (ip, port)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Generic, NamedTuple, Protocol, TypeVar
 from zlib import crc32
 
-from harness.backends.simulator.tcpip.addresses import ANY, ANY6, Address, is_loopback
+from harness.backends.simulator.tcpip.addresses import ANY, ANY6, Address
 
 
 class Bound(Protocol):
@@ -76,12 +76,10 @@ class PortUse(NamedTuple):
         return not (shares_address or shares_port)
 
 
-def receiver(sockets: list[B], sender: Address, ip: str, *, strict: bool) -> B | None:
+def receiver(sockets: list[B], sender: Address, ip: str) -> B | None:
     """Choose the socket that fits best.  A group with SO_REUSEPORT keeps each sender at one member."""
     open_to_sender = [bound for bound in sockets if bound.peer in (None, sender)]
     fitting = [bound for bound in open_to_sender if bound.covers(ip)]
-    if not fitting and not strict:
-        fitting = [bound for bound in open_to_sender if _covered_loosely(bound, sender, ip)]
     if not fitting:
         return None
     if len(fitting) > 1:
@@ -100,12 +98,3 @@ def _rank(bound: Bound) -> tuple[bool, bool, bool]:
     is_connected = bound.peer is not None
     has_one_family = ip != ANY6
     return has_one_address, is_connected, has_one_family
-
-
-def _covered_loosely(bound: Bound, sender: Address, ip: str) -> bool:
-    """The rule of a plan without `strict_sockets`."""
-    if ":" in bound.address[0] or ":" in ip:
-        return False
-    if bound.listening:
-        return is_loopback(bound.address[0]) == is_loopback(ip)
-    return not is_loopback(bound.address[0]) or sender[0] == ip

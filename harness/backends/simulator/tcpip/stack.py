@@ -7,8 +7,6 @@ only an event a moment later.  Both arrive in `Stack.receive`, which looks for t
 - A segment goes to its connection.  A SYN without one goes to a listener, which makes one.
 - Any other frame is refused as by a kernel: see `frames.refusal_of`.
 
-`strict` is the plan's `strict_sockets` throughout this package.  Plans without it must keep their traces.
-
 The stack of a `supervised` node, whose programs are real processes, follows Linux further.  A frame to the node itself
 takes no time and is never split, and a connection keeps its port after its socket is closed.
 """
@@ -81,8 +79,6 @@ FIRST_DESCRIPTOR = 1 << 20
 class Lan(MiddleboxFormat):
     """What the stacks of one run share."""
 
-    strict: bool
-    """The plan's `strict_sockets`."""
     targets: list[Address] = field(default_factory=list)
     """The multicast and broadcast addresses in use.  An index keeps the header of all datagrams equally long."""
     resets: Resets = field(default_factory=Resets)
@@ -156,7 +152,6 @@ class Stack:
         self.name_service = lan.dns
         self.ip = node.place.ip
         self._retired = lan.dns.retired if lan.dns else set()
-        self.strict = lan.strict
         self.accepted = accepted
         self._lan = lan
         self._targets = lan.targets
@@ -267,7 +262,7 @@ class Stack:
                 node.at(node.now + LOOPBACK_NS, self.receive, source, frame, ip)
         elif ip in self._retired and SYN <= frame[0] < RESET:
             node.spend(1)
-            node.at(node.now + REFUSAL_NS, self.receive, ip, refusal_of(frame, strict=self.strict))
+            node.at(node.now + REFUSAL_NS, self.receive, ip, refusal_of(frame))
 
     def deliver_looped(self) -> None:
         """A supervised node calls this after each use of its stack.  `send` cannot, as its caller is not done yet."""
@@ -275,8 +270,6 @@ class Stack:
             self.receive(*self._looped.popleft())
 
     def frame_to_all(self, port: int, target: Address, data: bytes) -> bytes:
-        if not self.strict:
-            return UDP.pack(DATAGRAM, port, target[1]) + data
         if target not in self._targets:
             if len(self._targets) > 0xFFFF:  # the index must fit into the field of the port
                 raise os_error(errno.ENOBUFS)
@@ -286,7 +279,7 @@ class Stack:
     def receive(self, ip: str, frame: bytes, own: str = "") -> None:
         """`own` is the target of a frame from this node itself.  A fault may have altered any part of the frame."""
         kind = frame[0]
-        if kind == DATAGRAM or (kind > RESET and self.strict):  # UDP
+        if kind == DATAGRAM or kind > RESET:  # UDP
             if len(frame) < _UDP_BYTES:
                 return
             _, source, port = UDP.unpack_from(frame)
@@ -331,21 +324,20 @@ class Stack:
         return (port, (ip, source), id) in self.connections
 
     def _refuse(self, ip: str, frame: bytes, own: str) -> None:
-        if refusal := refusal_of(frame, strict=self.strict):
+        if refusal := refusal_of(frame):
             self.send(ip, refusal, own)
 
     def _receive_syn(self, key: ConnectionKey, frame: bytes, own: str) -> None:
         port, peer, id = key
         listeners = [bound for bound in self.tcp.get(port, ()) if bound.listening]
-        listener = receiver(listeners, peer, own, strict=self.strict)
+        listener = receiver(listeners, peer, own)
         if listener is None:
             self._refuse(peer[0], frame, own)
             return
         if listener.is_full():  # it stays silent, so the peer tries again
             return
         connection = Connection(self, (own, port), peer, id, SYN_ACK)
-        payload = frame[SEGMENT.size :] if self.strict else b""
-        connection.arrive(SYN, 0, 0, payload)
+        connection.arrive(SYN, 0, 0, frame[SEGMENT.size :])
         listener.expect(connection)
         connection.open()
 
@@ -364,7 +356,7 @@ class Stack:
         kind, source, port = UDP.unpack_from(frame)
         sender = ip, source
         if kind in (DATAGRAM, CONNECTED, UNREACHABLE):
-            best = receiver(self.udp.get(port, []), sender, own, strict=self.strict)
+            best = receiver(self.udp.get(port, []), sender, own)
             return sender, [best] if best else []
         if kind != TO_ALL or port >= len(self._targets):
             return sender, []
@@ -382,7 +374,7 @@ class Stack:
             if (port, (ip, source), id) in self.connections:
                 answer(SEGMENT.pack(ACK, port, source, id, 0, 0))
                 return False
-        elif self.strict and kind in DATAGRAMS and len(frame) >= _UDP_BYTES:
+        elif kind in DATAGRAMS and len(frame) >= _UDP_BYTES:
             _, receivers = self._receivers(ip, frame, self.ip)
             if receivers:
                 # A list, because `any` would stop before each socket has reserved its space.

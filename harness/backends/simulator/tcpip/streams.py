@@ -116,9 +116,8 @@ class StreamEndpoint(InetEndpoint):
         user_timeout_ns = self._number(USER_TIMEOUT) * 10**6
         connection.set_timeouts(self._keepalive(), user_timeout_ns)
         connection.sharing = self._sharing()
-        if self._stack.strict:
-            connection.resize(self._number(SNDBUF), self._number(RCVBUF))
-            self.wake()
+        connection.resize(self._number(SNDBUF), self._number(RCVBUF))
+        self.wake()
 
     def _keepalive(self) -> Keepalive | None:
         if not self._number(KEEPALIVE):
@@ -142,7 +141,7 @@ class StreamEndpoint(InetEndpoint):
 
     def is_full(self) -> bool:
         """Linux queues one connection more than the backlog."""
-        return self._stack.strict and len(self._accept_queue) > self._backlog
+        return len(self._accept_queue) > self._backlog
 
     def expect(self, connection: Connection) -> None:
         """Offer the connection to `accept` when its handshake is complete."""
@@ -160,7 +159,7 @@ class StreamEndpoint(InetEndpoint):
 
         connection.changed = changed
         connection.sharing = self._sharing()
-        if self._stack.strict and RCVBUF in self._options:
+        if RCVBUF in self._options:
             connection.resize(BUFFER_BYTES, self._number(RCVBUF))
 
     def _stop_listening(self) -> None:
@@ -173,8 +172,6 @@ class StreamEndpoint(InetEndpoint):
             raise os_error(errno.EAGAIN if self.listening else errno.EINVAL)
         accepted = StreamEndpoint(self._stack, self.family, self.proto)
         accepted._options = self._options.copy()
-        if not self._stack.strict:
-            accepted._options.pop(LINGER, None)
         connection = self._accept_queue.popleft()
         accepted._attach(connection)
         return accepted, self._shown(connection.peer)
@@ -198,7 +195,7 @@ class StreamEndpoint(InetEndpoint):
         if self.listening:
             raise os_error(errno.EISCONN)
         source, peer = self._route(address)
-        if self._stack.strict and is_for_all(peer[0]):
+        if is_for_all(peer[0]):
             raise os_error(errno.ENETUNREACH)
         id = self._stack.node.entropy.getrandbits(32)
         connection = Connection(self._stack, (source, self.address[1]), peer, id, SYN)
@@ -235,15 +232,14 @@ class StreamEndpoint(InetEndpoint):
         connection = self._connection
         if connection is None or not connection.error or self._error_taken:
             return 0
-        if self._stack.strict:
-            self._error_taken = True
+        self._error_taken = True
         if connection.fin_received and connection.error == errno.ECONNRESET:
             return errno.EPIPE
         return connection.error
 
     def getpeername(self) -> Shown:
         connection = self._connection
-        if self._stack.strict and connection and (connection.error or not connection.established):
+        if connection and (connection.error or not connection.established):
             raise os_error(errno.ENOTCONN)
         if self._stack.supervised and connection and connection.is_finished():
             raise os_error(errno.ENOTCONN)
@@ -301,7 +297,7 @@ class StreamEndpoint(InetEndpoint):
             connection.refuses_data = ends_input and ends_output
         if connection and how != socket.SHUT_RD:
             connection.shutdown()
-        if how != socket.SHUT_WR and (self._stack.strict or self.listening):
+        if how != socket.SHUT_WR:
             self._reading_ended = True
             self._stop_listening()
             self.wake()

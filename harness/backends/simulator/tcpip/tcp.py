@@ -79,7 +79,6 @@ class Timers(Protocol):
 class Wire(Protocol):
     """What a connection needs of its stack."""
 
-    strict: bool
     segment_bytes: int
     connections: dict[ConnectionKey, Connection]
     accepted: set[ConnectionKey]
@@ -139,7 +138,7 @@ class Connection:
         self.received = b""
         """What the program can read now."""
         self._held: list[bytes] = []  # has arrived, and is not readable yet
-        self._pieces = Pieces(id << 8 | syn) if stack.strict and not self.is_instant else None
+        self._pieces = None if self.is_instant else Pieces(id << 8 | syn)
         self._expected = 0
         self._out_of_order: dict[int, tuple[int, bytes]] = {}  # the kind and the payload, by the number
         self._owes_ack = False
@@ -287,7 +286,7 @@ class Connection:
             self._advertised_buffer = self._receive_buffer
         while self._read_since_update >= self._advertised_buffer:
             freed = self._read_since_update
-            if self._advertised_buffer == BUFFER_BYTES:  # one buffer in each update, as stored plans have it
+            if self._advertised_buffer == BUFFER_BYTES:  # one buffer in each update, which then needs no payload
                 freed = BUFFER_BYTES
             self._read_since_update -= freed
             payload = b"" if freed == BUFFER_BYTES else _WINDOW_CHANGE.pack(freed)
@@ -373,7 +372,7 @@ class Connection:
         elif kind == FIN:
             self._join_held()
             self.fin_received = True
-        elif self._stack.strict:  # a SYN or a SYN-ACK
+        else:  # a SYN or a SYN-ACK
             self.send_window += _window_change(data, default=0)
 
     def _hold_back(self, data: bytes, split: Split) -> None:

@@ -30,8 +30,6 @@ from harness.backends.simulator.tcpip.inet import PEEK, RCVBUF, SNDBUF, InetEndp
 from harness.backends.simulator.tcpip.stack import Stack
 
 DATAGRAM_BYTES_MAX = 65_507
-DATAGRAMS_WAITING_MAX = 1024
-"""The only limit in a plan without `strict_sockets`."""
 MAY_BROADCAST = socket.SOL_SOCKET, socket.SO_BROADCAST
 LOOP, TTL = (socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP), (socket.IPPROTO_IP, socket.IP_MULTICAST_TTL)
 INTERFACE = socket.IPPROTO_IP, socket.IP_MULTICAST_IF
@@ -95,7 +93,7 @@ class DatagramEndpoint(InetEndpoint):
     def setsockopt(self, level: int, name: int, value: int | bytes) -> None:
         if (level, name) not in MEMBERSHIP:
             super().setsockopt(level, name, value)
-        elif self._stack.strict:
+        else:
             request = b"" if isinstance(value, int) else bytes(value)
             self._change_membership(MEMBERSHIP[level, name], request)
 
@@ -138,9 +136,7 @@ class DatagramEndpoint(InetEndpoint):
             self.wake()
 
     def _is_full(self) -> bool:
-        if self._stack.strict:
-            return self._filled > self._number(RCVBUF)
-        return len(self._waiting) >= DATAGRAMS_WAITING_MAX
+        return self._filled > self._number(RCVBUF)
 
     def refused(self) -> None:
         self._error = errno.ECONNREFUSED
@@ -172,7 +168,7 @@ class DatagramEndpoint(InetEndpoint):
         source, target = super()._route(address)
         ip = target[0]
         is_broadcast = is_for_all(ip) and not is_group(ip)
-        if self._stack.strict and is_broadcast and not self._number(MAY_BROADCAST):
+        if is_broadcast and not self._number(MAY_BROADCAST):
             raise os_error(errno.EACCES)
         return source, target
 
@@ -196,7 +192,7 @@ class DatagramEndpoint(InetEndpoint):
         if is_for_all(target[0]):
             self._send_to_all(data, source, target)
         else:
-            kind = CONNECTED if target == self.peer and stack.strict else DATAGRAM
+            kind = CONNECTED if target == self.peer else DATAGRAM
             header = _pack(kind, self.address[1], target[1])
             if stack.tap is None:
                 stack.send(target[0], header + data, source)
@@ -207,10 +203,10 @@ class DatagramEndpoint(InetEndpoint):
     def _send_to_all(self, data: bytes, source: str, target: Address) -> None:
         stack = self._stack
         frame = stack.frame_to_all(self.address[1], target, data)
-        multicast = stack.strict and is_group(target[0])
+        multicast = is_group(target[0])
         if multicast and (interface := self._multicast_interface()) != ANY:
             source = interface
-        if stack.strict and (is_loopback(source) or is_loopback(target[0])):
+        if is_loopback(source) or is_loopback(target[0]):
             stack.send(LOOPBACK, frame, source)
             return
         if not multicast or self._number(TTL):  # with a TTL of 0, it does not leave the machine

@@ -190,8 +190,6 @@ class FaultClock:
 
     def isolated_nodes(self) -> set[int]:
         """Return the nodes that partitions of the plan currently separate from most other nodes."""
-        if self.plan.fault_writes is None:  # a plan of an earlier release, which must replay as it ran
-            return set()
         blocked_links: set[tuple[int, int]] = set()
         for planned in self.plan.faults:
             if not isinstance(planned.fault, Cut) or not isinstance(planned.start, At) or planned.leader:

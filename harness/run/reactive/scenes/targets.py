@@ -46,7 +46,7 @@ class TargetPicker:
         If `victim` names none of the `allowed` nodes, a random allowed node is hit instead.
         """
         others = [node for node in allowed if node != event_node]
-        # "another" is drawn even if it is not needed.  Stored plans depend on that order of draws.
+        # "another" is drawn even if it is not needed.  A replay depends on that order of draws.
         named = {
             "node": [event_node],
             "leader": [leader],

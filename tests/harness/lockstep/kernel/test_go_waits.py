@@ -1,4 +1,4 @@
-"""With `merges_go_waits`, Go's runtime makes fewer held calls, and still does each of its jobs in time."""
+"""From the load on, Go's runtime makes fewer held calls, and still does each of its jobs in time."""
 
 import shutil
 import subprocess
@@ -8,7 +8,7 @@ import pytest
 
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.tree import HELD_CALLS
-from harness.plan.scheduling import Scheduling, drawn_scheduling
+from harness.plan.scheduling import Scheduling
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, python
 
 pytestmark = [needs_virtual_time, pytest.mark.skipif(not shutil.which("go"), reason="needs Go")]
@@ -92,7 +92,8 @@ def without_and_with(command, counted):
     for merges in (False, True):
         before = HELD_CALLS[counted]
         with Supervised(command) as supervised:
-            supervised.program.set_scheduling(Scheduling(rests_idle_loops=True, merges_go_waits=merges))
+            if merges:
+                supervised.program.set_scheduling(Scheduling())
             (line,) = supervised.run()
         results.append(Measured(int(line), HELD_CALLS[counted] - before))
     return results
@@ -135,9 +136,3 @@ EPOLL_AS_IN_GO = """
 def test_the_timeout_of_another_language_stays():
     plain, merged = without_and_with(python(EPOLL_AS_IN_GO), Call.EPOLL_PWAIT)
     assert merged == plain
-
-
-@pytest.mark.parametrize("judges_latency", [False, True])
-def test_only_new_plans_merge_waits(judges_latency):
-    assert drawn_scheduling(1, has_races=False, judges_latency=judges_latency).merges_go_waits
-    assert not Scheduling().merges_go_waits

@@ -3,7 +3,6 @@
 import shutil
 import subprocess
 
-import msgspec
 import pytest
 
 from harness.backends.simulator.lockstep.environment import environment_for
@@ -84,13 +83,6 @@ def test_the_seed_draws_the_stalls_at_the_clock_and_go_gets_processors_for_them(
     for scheduling in drawn:
         assert environment_for(scheduling) == ({"GOMAXPROCS": "004"} if scheduling.clock_stall_share else {})
     assert not any(drawn_scheduling(seed, has_races=True, judges_latency=True).clock_stall_share for seed in range(20))
-
-
-def test_an_older_plan_has_no_stalls_at_the_clock():
-    stored = b'{"stall_share":0.03,"rests_idle_loops":true}'
-    scheduling = msgspec.json.decode(stored, type=Scheduling)
-    assert (scheduling.clock_stall_share, environment_for(scheduling)) == (0, {})
-    assert msgspec.json.encode(scheduling) == stored
 
 
 def test_the_first_runs_of_the_campaigns_have_different_stalls():
@@ -222,7 +214,7 @@ POLLING = """
 )
 def test_only_a_loop_that_polls_rests_longer(polls, sleeps, calls):
     with Supervised(python(POLLING.format(polls=polls, sleeps=sleeps))) as supervised:
-        supervised.program.set_scheduling(Scheduling(rests_idle_loops=True))
+        supervised.program.set_scheduling(Scheduling())
         supervised.run()
     assert supervised.program.held_calls in calls
 
@@ -231,7 +223,7 @@ def test_only_a_loop_that_polls_rests_longer(polls, sleeps, calls):
 def test_input_ends_the_rest(sleeps):
     times = [0.5 + 0.103 * number for number in range(10)]
     with Supervised(python(POLLING.format(polls=True, sleeps=sleeps))) as supervised:
-        supervised.program.set_scheduling(Scheduling(rests_idle_loops=True))
+        supervised.program.set_scheduling(Scheduling())
         for seconds in times:
             supervised.at(seconds, supervised.give, b"x")
         supervised.run()
@@ -266,7 +258,8 @@ def test_the_monitor_of_go_rests_only_while_it_has_no_work(tmp_path):
     calls = {}
     for rests in (False, True):
         with Supervised([str(tmp_path / "ticking")]) as supervised:
-            supervised.program.set_scheduling(Scheduling(rests_idle_loops=rests))
+            if rests:
+                supervised.program.set_scheduling(Scheduling())
             assert supervised.run() == ["true"]
         calls[rests] = supervised.program.held_calls
     assert calls[True] < calls[False] * 2 / 3

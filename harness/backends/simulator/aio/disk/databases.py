@@ -23,7 +23,7 @@ from typing import Any
 
 from harness.backends.simulator.aio import running, threads
 from harness.backends.simulator.aio.after_import import after_import
-from harness.backends.simulator.aio.patching import correct_attribute, outside
+from harness.backends.simulator.aio.patching import outside
 
 UNIX_EPOCH_MS = 210_866_760_000_000
 """SQLite counts milliseconds from the Julian epoch."""
@@ -89,7 +89,7 @@ def _replace_system_calls(database: int) -> None:
     """
     vfs = ctypes.POINTER(_Vfs).from_address(database).contents
     for name, callback in _CALLBACKS.items():
-        correct_attribute(vfs, name, ctypes.cast(callback, ctypes.c_void_p).value)
+        setattr(vfs, name, ctypes.cast(callback, ctypes.c_void_p).value)
 
 
 def _one_at_a_time(method: Callable[..., Any]) -> Callable[..., Any]:
@@ -132,7 +132,7 @@ def _adapt_sqlite3(sqlite3: Any) -> None:
         for name, method in list(vars(kind).items()):
             takes_the_mutex = isinstance(method, MethodDescriptorType) and name != "interrupt"
             if takes_the_mutex or name == "__next__":
-                correct_attribute(kind, name, _one_at_a_time(method))
+                setattr(kind, name, _one_at_a_time(method))
 
 
 def _adapt_apsw(apsw: Any) -> None:

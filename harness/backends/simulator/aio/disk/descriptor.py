@@ -56,8 +56,8 @@ class Descriptor:
         size = memoryview(data).nbytes
         if not size:
             return 0
-        if not self._finds_no_space_later():
-            self._may_fail(syncs=bool(flags & _SYNCS_EACH_WRITE) and not self.disk.strict)
+        if not self.disk.finds_no_space_later(self.disk.strict):
+            self._may_fail(syncs=False)
 
         status = posix.fstat(number)
         position = posix.lseek(number, 0, os.SEEK_CUR)
@@ -137,7 +137,7 @@ class Descriptor:
         Each descriptor that was open at the failure gets the error once.
         """
         unsynced = self.disk.unsynced(self.path, posix.fstat(number))
-        if self.disk.strict and unsynced.dirty:
+        if unsynced.dirty:
             try:
                 self._may_fail(syncs=True)
             except OSError as error:
@@ -193,11 +193,6 @@ class Descriptor:
         if size > BYTES_MAX:
             fence.end_run(f"{fence.place()} makes {Path(self.path).name} larger than 1 GiB, the simulator's limit")
 
-    def _finds_no_space_later(self) -> bool:
-        if not self.disk.strict:
-            return False
-        return self.disk.finds_no_space_later(self.disk.strict)
-
     def _may_fail(self, *, syncs: bool) -> None:
         if not self.disk.native:
             self.disk.may_fail(syncs=syncs)
@@ -206,7 +201,7 @@ class Descriptor:
         unsynced.forget_safe(self.disk.now())
         unsynced.add(change)
         self.disk.native_files.note_own_write(unsynced)
-        if self.disk.strict and change.is_journaled:
+        if change.is_journaled:
             self.disk.names.note_resize(unsynced)
         self.stamp(number, unsynced)
         persisted(self.node, "changes a file")

@@ -99,8 +99,6 @@ def _order_in(node: AsyncioNode, path: Any) -> Callable[[Any], Any]:
     Any other directory is listed by name, because a module may list it in an import that several seeds share.
     """
     order = node.host.disk.listing_order
-    if order is None:
-        return _same_name
     if isinstance(path, int):
         is_drawn = path in descriptors
     else:
@@ -193,7 +191,7 @@ def _duplicate(real: Callable[..., int], number: int, *args: Any, **options: Any
 def _sync_other(number: int) -> None:
     is_directory = stat.S_ISDIR(posix.fstat(number).st_mode)  # a closed descriptor is still an error
     descriptor = descriptors.get(number)
-    if is_directory and descriptor and descriptor.disk.strict and is_below(descriptor.path, descriptor.disk.root):
+    if is_directory and descriptor and is_below(descriptor.path, descriptor.disk.root):
         descriptor.sync_directory(number)
 
 

@@ -25,7 +25,7 @@ from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.disk.handles import Handles
 from harness.backends.simulator.aio.disk.native_files import NativeFiles
-from harness.backends.simulator.disk import SYNC_NS_MAX, Disk, Lost
+from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.undo_logs.copies import CopiedRecords, copy_as_it_is, copy_both_ways
 from harness.backends.simulator.undo_logs.file_names import Names, Naming
@@ -47,11 +47,7 @@ class Entry(NamedTuple):
 
 
 class Files(Disk):
-    """`root` has the data directory `path`, and the node's home and temporary directory.
-
-    `Machines` explains `flush_setup`.  `strict` draws what `strict_disks` adds, and is None in a plan without it.
-    `Plan` explains `spares_only_native_files`.
-    """
+    """`root` has the data directory `path`, and the node's home and temporary directory."""
 
     def __init__(
         self,
@@ -59,11 +55,9 @@ class Files(Disk):
         path: Path,
         now: Callable[[], int],
         *,
-        flush_setup: bool = False,
-        strict: Random | None = None,
-        sync_ns_max: int = SYNC_NS_MAX,
-        listing_order: ListingOrder | None = None,
-        spares_only_native_files: bool = False,
+        strict: Random,
+        sync_ns_max: int,
+        listing_order: ListingOrder,
     ) -> None:
         super().__init__(random, sync_ns_max=sync_ns_max)
         self.path = path
@@ -76,29 +70,22 @@ class Files(Disk):
         self.inodes: dict[int, Unsynced] = {}
         self.strict = strict
         self.listing_order = listing_order
-        self.names = Names(strict or Random(0), self.inodes)
+        self.names = Names(strict, self.inodes)
         self.native = ""
         """What writes to this disk without Python's file calls."""
         self.native_files = NativeFiles()
-        self._spares_only_native_files = spares_only_native_files
         self._powered_until = 0
         self.step_at = 0
         """While a step on a file is reported, the program's time.  A power loss at that step comes at this time."""
-        self.watch = DiskWatch([self.root], lambda: self.sync_all(0)) if flush_setup else None
+        self.watch = DiskWatch([self.root], lambda: self.sync_all(0))
         path.mkdir(parents=True)
-
-    @property
-    def awaits_ready(self) -> bool:
-        """Whether `ready` has work to do in this life of the node."""
-        return self._spares_only_native_files or (self.watch is not None and self.watch.awaits_ready)
 
     def ready(self) -> None:
         """Call this when the node has started."""
-        if self._spares_only_native_files and not self.native_files.is_serving:
+        if not self.native_files.is_serving:
             self._backdate_native_files()
             self.native_files.is_serving = True
-        if self.watch is not None:
-            self.watch.ready()
+        self.watch.ready()
 
     def _backdate_native_files(self) -> None:
         """The kernel's clock is coarse.  A native write right after the start could leave the file's time as it is."""
@@ -114,12 +101,12 @@ class Files(Disk):
 
     def will_change_name(self, naming: Naming, path: str, now: int, *, source: str | None = None) -> None:
         """Call this before the program creates, removes or replaces `path`."""
-        if self.strict and not self.native and self.root in Path(path).parents:
+        if not self.native and self.root in Path(path).parents:
             self.names.forget_safe(self.now())
             self.names.will_change(naming, Path(path), now, source=Path(source) if source else None)
 
     def written(self) -> bool:
-        return self.watch is None or self.watch.written()
+        return self.watch.written()
 
     def keep_power_until(self, time: int) -> None:
         self._powered_until = max(self._powered_until, time)
@@ -149,14 +136,14 @@ class Files(Disk):
 
     def spared_files(self) -> list[str]:
         is_uncontrolled = bool(self.uncontrolled())
-        if is_uncontrolled and self._spares_only_native_files and not self.native_files.leave_data_untested:
+        if is_uncontrolled and not self.native_files.leave_data_untested:
             return sorted(self.native_files.names)
         return []
 
     def why_no_power_loss(self) -> str:
         why = self.uncontrolled()
         native = self.native_files
-        if not why or not self._spares_only_native_files or native.may_sync_any:
+        if not why or native.may_sync_any:
             return super().why_no_power_loss()
         if not native.leave_data_untested:
             return ""
@@ -164,13 +151,12 @@ class Files(Disk):
 
     def crash(self, fate: str) -> Lost:
         self.cwd = str(self.path)
-        if self.watch is not None:
-            self.watch.stopped(wiped=fate == "wipe")
-            if fate in POWER_LOSSES:
-                self.watch.before_power_loss()
+        self.watch.stopped(wiped=fate == "wipe")
+        if fate in POWER_LOSSES:
+            self.watch.before_power_loss()
         has_native_files = fate != "wipe" and bool(self.uncontrolled())
         self.native_files.is_serving = False
-        if has_native_files and self._spares_only_native_files and not self.native_files.may_sync_any:
+        if has_native_files and not self.native_files.may_sync_any:
             self._renew_files_with_logs()
         elif fate == "wipe" or has_native_files:
             self._renew_files([] if fate == "wipe" else self.copy())
@@ -207,7 +193,7 @@ class Files(Disk):
                 [AS_IT_IS], note=f"no copy after a power loss: {native}, and the simulator cannot undo that"
             )
         names, records = self.names, self.inodes
-        if self.watch is not None and not self.watch.is_installed:  # a power loss takes nothing of the set-up
+        if not self.watch.is_installed:  # a power loss takes nothing of the set-up
             names, records = Names(Random(0), {}), {}
         now = self._power_ends_at()
         return copy_both_ways(self.path, folder, names, records, now=now, root=self.root, copies=CopiedRecords())

@@ -43,7 +43,7 @@ def _by_address(node: Life, name: str) -> tuple[str, list[str], list[str]]:
     for host in node.stack.node.place.nodes:
         if host.ip == ip:
             return host.name, [], [ip]
-    if node.stack.strict and is_loopback(ip):
+    if is_loopback(ip):
         name = "localhost"
     return name, [], [ip]
 
@@ -70,7 +70,7 @@ def _ips(stack: Stack, host: str, family: int, flags: int) -> list[str]:
         ipv4, ipv6 = (ANY, ANY6) if flags & socket.AI_PASSIVE else (LOOPBACK, LOOPBACK6)
         if family == socket.AF_INET6:
             return [ipv6]
-        if family == socket.AF_INET or not stack.strict:
+        if family == socket.AF_INET:
             return [ipv4]
         return [ipv4, ipv6]
     if flags & socket.AI_NUMERICHOST and numeric(host) is None:

@@ -37,8 +37,8 @@ NO_CHECK_TIME, HAS_EXPIRED = 0x200000, 10
 ASYMMETRIC = "cryptography.hazmat.primitives.asymmetric"
 RAW_KEY_BYTES = {"Ed25519": 32, "X25519": 32, "Ed448": 57, "X448": 56}
 
-_random: Random | None = Random(0)
-"""None for a plan without `seeded_tls`.  The first value serves the imports that all runs share."""
+_random = Random(0)
+"""The first value serves the imports that all runs share."""
 _days_ahead = timedelta()
 """From the first date to the plan's start date."""
 _ends_of_new_certificates: set[datetime] = set()
@@ -49,7 +49,7 @@ def begin(plan: Plan) -> None:
     """Call this in the process of a run, before its nodes start."""
     global _random, _days_ahead
     _days_ahead = plan.start_date - FIRST_DATE
-    _random = stream(plan.seed, "openssl") if plan.machines.seeded_tls else None
+    _random = stream(plan.seed, "openssl")
 
 
 def install() -> None:

@@ -180,7 +180,5 @@ class Socket(Blocking):
     def __del__(self) -> None:
         """The collector runs outside of the node, so only a socket that loses its last reference is closed."""
         stack = getattr(self, "_stack", None)  # `__init__` may have failed
-        if running.node is None or running.node.stack is not stack:
-            return
-        if self._timeout != 0 or self._stack.strict:
+        if running.node is not None and running.node.stack is stack:
             self._real_close()

@@ -25,7 +25,7 @@ class Reachability(Rule):
         config = self.config
         self._window_ns = config.probe_interval_ns * config.probe_misses
         self._always = frozenset(config.always_probed)
-        self._samples = bool(config.probe_sample and config.probe_interval_ns)
+        self._samples = bool(config.probe_interval_ns)
         self._needs_contact = config.roster is None and self._samples  # one peer is enough for such a node
         self._required = config.roster.quorum_size if config.roster is not None else 1
         self._probes: defaultdict[AgentId, dict[bytes, int]] = defaultdict(dict)  # the time of each open nonce

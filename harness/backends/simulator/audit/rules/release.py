@@ -55,8 +55,7 @@ class Release(Rule):
 
     def after_start(self, step: Step) -> None:
         config = self.config
-        needs_probes = config.probe_sample > 0 or config.roster is not None or config.strategy != "random"
-        timers = {GOSSIP_TIMER, PROBE_TIMER} if needs_probes and config.probe_interval_ns else {GOSSIP_TIMER}
+        timers = {GOSSIP_TIMER, PROBE_TIMER} if config.probe_interval_ns else {GOSSIP_TIMER}
         self._due = {one.timer: one.at for one in step.made if type(one) is SetTimer}
         expect(self._due.keys(), timers, "a start sets the timers that the configuration needs")
         for timer, at in self._due.items():

@@ -6,8 +6,8 @@ then naps for 20 µs, finds nothing to do, and waits to be woken again.  That is
 A nap may always last longer than asked.  So it ends on time only when the monitor may have work.
 
 Beside a thread that is busy or stands still, the monitor has two jobs.  It takes the processor from a goroutine in a
-system call, when it sees that call for the second time.  And it preempts a goroutine after 10 ms.  So with
-`counts_looks`, only two naps end on time for each such call, and the others last BUSY_NAP_NS.
+system call, when it sees that call for the second time.  And it preempts a goroutine after 10 ms.  So only two naps
+end on time for each such call, and the others last BUSY_NAP_NS.
 """
 
 from __future__ import annotations
@@ -35,10 +35,8 @@ class GoMonitors:
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
         self._naps: dict[Thread, tuple[int | None, int]] = {}  # the held call, and when it is due
-        self._counts_looks = False
 
-    def watch(self, handlers: dict[int, Handler], *, counts_looks: bool) -> None:
-        self._counts_looks = counts_looks
+    def watch(self, handlers: dict[int, Handler]) -> None:
         handlers[Call.NANOSLEEP] = partial(self._sleep, handlers[Call.NANOSLEEP])
 
     def _sleep(self, handler: Handler, tree: Tree, thread: Thread) -> int:
@@ -54,7 +52,7 @@ class GoMonitors:
                 del self._naps[monitor]
             elif self._is_idle_beside(monitor):
                 monitor.deadline = due + LONG_NAP_NS
-            elif self._counts_looks and not self._needs_a_look(monitor):
+            elif not self._needs_a_look(monitor):
                 self._limit_nap(monitor, due)
             else:
                 monitor.deadline = max(due, self._scheduler.now())

@@ -236,14 +236,14 @@ class Program:
             self.settle()
 
     def set_scheduling(self, scheduling: Scheduling) -> None:
+        """From the first call on, idle loops must rest, and Go's runtime waits less often.  The set-up has no call."""
         self._stall_share = scheduling.stall_share
         self._clock_stalls.set_share(scheduling.clock_stall_share)
-        if scheduling.rests_idle_loops and self._idle_loop is None:
+        if self._idle_loop is None:
             self._idle_loop = IdleLoop(self._scheduler, lambda: self.held_calls)
             self._idle_loop.watch(self._handlers)
-            self._go_monitors.watch(self._handlers, counts_looks=scheduling.merges_go_waits)
-            if scheduling.merges_go_waits:
-                merge_go_waits(self._handlers)
+            self._go_monitors.watch(self._handlers)
+            merge_go_waits(self._handlers)
 
     def set_wall_offset(self, offset_ns: int) -> None:
         if not self._is_dead:

@@ -1,4 +1,4 @@
-"""Hides from a program where it and the user's project lie, in a plan with `fixed_paths`.
+"""Hides from a program where it and the user's project lie.
 
 A runtime makes a call for each part of a jar's or a script's path, and a path's length moves what the runtime
 allocates.  So a failure of a Java server would not repeat in a copy of its project.  Therefore the run's namespace has

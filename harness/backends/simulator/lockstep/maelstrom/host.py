@@ -76,7 +76,6 @@ class Life:
             len(mesh.agents),
             earlier_lives,
             mesh.plan.log_groups,
-            varied_polls=mesh.plan.varied_polls,
             has_twin=host.number in nodes_under(Twins, mesh.plan.faults),
         )
         self.pipes = PipedProgram(mesh.backend.loop, self)

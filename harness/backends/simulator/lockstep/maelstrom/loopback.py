@@ -23,7 +23,7 @@ class Loopback:
 
     def __init__(self, loop: Loop, directory: Path, settle: Callable[[], None]) -> None:
         (place,) = cluster_of(1, (), directory, None, {})
-        self._network = Interface(loop, place, Lan(strict=True), Random(0), transmit=_no_peer)
+        self._network = Interface(loop, place, Lan(), Random(0), transmit=_no_peer)
         self._network.programs.append(self)
         self._settle = settle
         self.wires = Wires()

@@ -21,7 +21,7 @@ class ProgramGroup:
         self._is_paused = False
         self._is_dead = False
         self._wall_offset_ns = 0
-        self._scheduling = Scheduling()
+        self._scheduling: Scheduling | None = None
         self._thread_stops: list[ThreadStop] = []
 
     def start(self) -> None:
@@ -34,7 +34,8 @@ class ProgramGroup:
     def _add(self, program: NodeProgram) -> None:
         self.programs.append(program)
         program.set_wall_offset(self._wall_offset_ns)
-        program.supervised.set_scheduling(self._scheduling)
+        if self._scheduling is not None:
+            program.supervised.set_scheduling(self._scheduling)
         for stop in self._thread_stops:
             program.supervised.stop_thread(stop)
         if self._is_paused:

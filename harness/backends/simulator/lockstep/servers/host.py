@@ -42,7 +42,7 @@ from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.file_sites import site_name
 from harness.backends.simulator.host import Host, MakeNode, SansIO
 from harness.backends.simulator.last_look import take_last_look
-from harness.backends.simulator.listing_order import ListingOrder, listing_order_of
+from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
 from harness.backends.simulator.lockstep.kernel.interfaces import NetworkNamespace
@@ -143,7 +143,7 @@ class ServerHost(LockstepHost):
             log=self.log,
             random=self._random,
             report=self._report,
-            listing_order=mesh.listing_order_of(number),
+            listing_order=ListingOrder(mesh.plan.seed, number),
             on_absent=lambda name: mesh.absent_calls.note(name, self._loop.now),
             folders=folders,
             fence=fence,
@@ -544,7 +544,7 @@ class ServerMesh(LockstepMesh):
         self.named_pipes = NamedPipes()
         self.file_times = FileTimes()
         self.file_attributes = FileAttributes()
-        self.lan = Lan(strict=True)
+        self.lan = Lan()
         self.reads = adapter_calls.ready_reads(plan, subject)
         self.idle = adapter_calls.idle_nodes(plan)
         self.follows_changes = _needs_followed_disks(adapter_calls.as_at_start(plan))
@@ -574,9 +574,6 @@ class ServerMesh(LockstepMesh):
 
     def _warn(self, node: int, line: str) -> None:
         self._tell(node, "log", {"level": "harness", "text": line})
-
-    def listing_order_of(self, number: int) -> ListingOrder | None:
-        return listing_order_of(self.plan, number)
 
     def has_client(self, number: int) -> bool:
         return self.recipe(self.subjects[number]).has_client(needed=number not in self.idle)

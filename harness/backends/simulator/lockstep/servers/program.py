@@ -56,8 +56,8 @@ class Machine(NamedTuple):
     named_pipes: NamedPipes
     log: Log
     random: Random
+    listing_order: ListingOrder
     report: Report = report_nothing
-    listing_order: ListingOrder | None = None
     on_absent: Callable[[str], None] | None = None
     folders: OwnFolders | None = None
     fence: Fence | None = None
@@ -192,7 +192,7 @@ class NodeProgram:
 def _client_calls(machine: Machine) -> dict[int, Handler]:
     """Clients keep no files, and Python's imports would make thousands of calls of `stat`."""
     calls = Facts(machine.place.name, machine.network.pairs).calls
-    if machine.listing_order is not None and machine.folders is not None:
+    if machine.folders is not None:
         calls |= Listings(machine.file_identities, machine.listing_order.place_of).calls
     return calls
 
@@ -201,8 +201,7 @@ def _server_calls(machine: Machine, ids: tuple[int, int] | None, inside: InConta
     hostname = machine.place.name if inside is None else inside.container.hostname
     calls = machine.named_pipes.calls(Facts(hostname, machine.network.pairs).calls)
     calls |= FileFacts(machine.file_identities, machine.file_times, ids).calls
-    if machine.listing_order is not None:
-        calls |= Listings(machine.file_identities, machine.listing_order.place_of).calls
+    calls |= Listings(machine.file_identities, machine.listing_order.place_of).calls
     if inside is not None:
         calls |= users.CALLS
     return calls

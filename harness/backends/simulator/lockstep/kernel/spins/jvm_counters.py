@@ -30,7 +30,7 @@ COUNTER = struct.Struct("<I")
 STORE = 0x89
 WRITES = (STORE, 0x83, 0xFF)  # also add and inc
 ADDS = re.compile(rb"\x83[\xc0-\xc7](\x02|\x08)", re.DOTALL)
-"""The lowest bits of a counter are flags: one, or in older versions three."""
+"""The lowest bits of a counter are flags: one, or in older JVMs three."""
 STORES_AND_MASKS = re.compile(
     rb"[\x40-\x47]?\x89([\x40-\x7f].|[\x80-\xbf].{4})[\x40-\x47]?(\x23|\x25|[\x81\x83][\xe0-\xe7])", re.DOTALL
 )
