@@ -2,7 +2,7 @@
 
 Such a plan has a *switch* for each correction of the harness that came before it was made.  A plan without a switch
 once ran without that correction.  Now each plan runs with all of them, so the upgrade drops the switches.  It notes in
-`corrections` what may therefore differ from the stored run.
+`corrections` what may therefore differ from the stored run.  The model of ext4 was corrected for all of these plans.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def upgraded_plan(stored: Any) -> Any:
         if isinstance(plan.get(name), dict):
             plan[name] = _without(plan[name], switches)
     plan["format"] = PLAN_FORMAT
-    plan["corrections"] = ["asyncio"] if _has_all_switches(stored) else ["all"]
+    plan["corrections"] = ["disks"] if _has_all_switches(stored) else ["all"]
     return plan
 
 

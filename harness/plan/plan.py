@@ -265,8 +265,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """By object, the (action, value, seen) of writes for reactive faults: `harness.run.reactive.workload_requests`."""
     listed: ListedCases | None = None
     """The cases from the list of partial faults that its faults stand for."""
-    corrections: tuple[Literal["all", "asyncio"], ...] = ()
-    """For which subjects the simulator was corrected since this plan last ran.  The reader of stored plans sets it."""
+    corrections: tuple[Literal["all", "disks"], ...] = ()
+    """Which parts of the simulator were corrected since this plan last ran.  The reader of stored plans sets it."""
 
     @property
     def takers(self) -> tuple[int, ...]:

@@ -156,7 +156,7 @@ def may_have_other_trace(plan: Plan, where: RunTarget) -> bool:
 
 def predates_corrections(plan: Plan, where: RunTarget) -> bool:
     """Return whether a correction of the simulator, and not a fix, may make this plan pass."""
-    concerns_subject = "all" in plan.corrections or ("asyncio" in plan.corrections and where.subject.kind.event_loops)
+    concerns_subject = "all" in plan.corrections or ("disks" in plan.corrections and where.subject.kind.has_adapter)
     return has_virtual_time(where.backend) and concerns_subject
 
 

@@ -124,13 +124,6 @@ class Disk:
             code = errno.ENOSPC if "full" in self.errors.values() else errno.EIO
             raise OSError(code, os.strerror(code))
 
-    def finds_no_space_later(self, random: Random) -> bool:
-        """NFS and thin volumes notice a full disk only in the sync.  The first write under a fault always fails."""
-        if not self.errors:
-            return False
-        is_full = all(error == "full" and self.failures[fault] for fault, error in self.errors.items())
-        return is_full and random.random() < 0.5
-
     def uncontrolled(self) -> str:
         """Return why this disk can neither lose unsynced writes nor fail; empty if it can."""
         return ""

@@ -65,14 +65,16 @@ def test_power_cuts_finds_a_planted_bug(tmp_path, bug):
     assert {anomaly.name for result in verdict.results for anomaly in result.anomalies} == {"lost", "lost-write"}
 
 
+POWER_LOSSES_AFTER = (18, 22, 27, 31, 38, 42, 49, 53, 60, 64, 71, 75)
+"""So many writes and renames.  Each power loss draws which unsaved names stay, so one would often miss a bug."""
+
+
 @pytest.mark.parametrize("omit", ["", "flush", "directory", *nightly("fsync", "rename")])
 def test_replacing_a_file_needs_each_step(tmp_path, omit):
     source = Path(__file__).with_name("stored_set.py").read_text()
     kill = {"fault": "kill", "nodes": [0], "duration_s": 0.05}
-    faults = [
-        {**kill, "disk": disk, "after": {"node": 0, "after": "persist", "count": count}}
-        for disk, count in (("keep", 6), ("keep", 13), ("lose-unsynced", 18), ("lose-unsynced", 21), ("torn", 26))
-    ]
+    kills = [("keep", 6), ("keep", 13), *(("lose-unsynced", count) for count in POWER_LOSSES_AFTER), ("torn", 90)]
+    faults = [{**kill, "disk": disk, "after": {"node": 0, "after": "persist", "count": count}} for disk, count in kills]
     subject = a_program(tmp_path, source, toml=f'options.omit = "{omit}"')
     verdict = run_alone(subject, faults=faults, load={"duration_s": 5}).verdict
     assert verdict.validity == ("invalid" if omit else "valid"), verdict

@@ -73,7 +73,7 @@ def test_a_torn_write_leaves_its_beginning(cluster):
     for _ in range(30):
         run(cluster, f"{OLD}; {FD}os.write(d, b'12'); os.write(d, b'345')")
         left.add(after(cluster, "torn"))
-    assert left == {"1ld", "123", "1234"}
+    assert left == {"old", "123", "1234"}
 
 
 def test_a_wipe_leaves_the_adapters_files_and_a_restore_the_backup(cluster):

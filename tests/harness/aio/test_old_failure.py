@@ -32,7 +32,7 @@ def test_a_replay_says_so(tmp_path, capsys):
 
 
 @pytest.mark.parametrize(
-    ("corrections", "doubts"), [((), [False, False]), (("asyncio",), [True, False]), (("all",), [True, True])]
+    ("corrections", "doubts"), [((), [False, False]), (("disks",), [True, False]), (("all",), [True, True])]
 )
 def test_a_pass_is_in_doubt_if_the_simulator_was_corrected_for_that_subject(corrections, doubts):
     entry = msgspec.structs.replace(ENTRY, plan=msgspec.structs.replace(PLAN, corrections=corrections))

@@ -20,13 +20,14 @@ needs_images = pytest.mark.real_nodes(problem=None if disk_images().ok else disk
 KINDS = [pytest.param("server", marks=needs_servers), "program"]
 """The names of the fixtures in `conftest.py`."""
 ACTIONS = """
-import failed_syncs
-from ways_to_write import *
+import failed_syncs, ways_to_write
+from line_server import answer_to
+NAMES = vars(ways_to_write) | {'failed_syncs': failed_syncs}
 class Actions:
     def read(self, key): pass
     def write(self, key, value): pass
     def run(self, key, line):
-        return str(eval(line))
+        return str(answer_to(line, NAMES))
 async def start(node):
     return Actions()
 """
@@ -58,7 +59,7 @@ def a_server(directory, **settings):
 
 
 def an_asyncio_program(directory, **settings):
-    for module in ("ways_to_write.py", "failed_syncs.py"):
+    for module in ("ways_to_write.py", "failed_syncs.py", "line_server.py"):
         shutil.copy(HERE / module, directory)
     return closing(Node(a_program(directory, ACTIONS, type="register"), **settings))
 

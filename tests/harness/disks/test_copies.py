@@ -68,7 +68,7 @@ def of_server(way, *marks):
     ("kind", "way"),
     [
         of_server("map_without_a_sync"),
-        of_server("new_names_without_a_sync", pytest.mark.nightly),
+        of_server("remove_and_fdatasync", pytest.mark.nightly),
         of_server("replace_without_a_sync_of_the_directory", pytest.mark.nightly),
         of_server("rwf_dsync_of_another_page", pytest.mark.nightly),
         ("program", "rewrite_in_place"),

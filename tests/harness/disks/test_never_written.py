@@ -16,7 +16,7 @@ class Log:
 
     def __init__(self, file, path):
         self.file, self.path, self.record = file, path, Unsynced(0)
-        self.logs = Logs(path.parent, Names(Random(0), {}), lambda: [(path, self.record)])
+        self.logs = Logs(path.parent, Names({}), lambda: [(path, self.record)])
         self.write(0, b"old")
         self.record.sync(0)
         self.write(3, b"failed")
@@ -66,5 +66,5 @@ def test_a_program_that_only_syncs_again_loses_the_bytes_at_its_end(log):
 def test_a_power_loss_reports_the_bytes_that_a_restart_had_kept(log):
     log.end()
     log.record.sync(0)
-    lost = lose_power(log.logs, 1, keeps_some_names=False, tear=None)
+    lost = lose_power(log.logs, 1)
     assert list(lost.never_written) == [NeverWritten("log", 3)]

@@ -45,9 +45,6 @@ def test_a_simulated_disk_keeps_what_is_promised_and_loses_what_ext4_loses(reque
         node.restart(fate)
         return node.run("show()")
 
-    if kind == "server":  # its disk draws only a torn write
-        assert left_after("lose-unsynced") == way.left
-    else:
-        assert way.left in (left_after("lose-unsynced") for _ in range(1 if way.is_promised else TRIES_MAX))
+    assert way.left in (left_after("lose-unsynced") for _ in range(1 if way.is_promised else TRIES_MAX))
     if way.is_promised:
         assert left_after("torn") == way.left

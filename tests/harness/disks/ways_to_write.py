@@ -321,6 +321,26 @@ def rename_and_fsync():
     os.fsync(renamed(opened()))
 
 
+@promised("b=old")
+def rename_while_another_file_is_synced():
+    """POSIX does not promise this, but a commit of ext4 has all names."""
+    Path("a").rename("b")
+    sync_another_file()
+
+
+@promised("a=new b=")
+def new_name_after_the_last_change_of_the_synced_file():
+    file = written("a", os.O_TRUNC)
+    opened("b", os.O_CREAT)
+    os.fsync(file)
+
+
+@promised("b=old")
+def rename_and_sync_another_directory():
+    Path("a").rename("b")
+    os.fsync(os.open("..", os.O_RDONLY))
+
+
 @promised("a=old b=old")
 def link_and_fsync():
     os.link("a", "b")

@@ -104,7 +104,7 @@ class AsyncioHost(Host):
             stream(self._seed, "disk", self.number),
             mesh.new_directory(),
             lambda: self.simulator.now,
-            strict=stream(self._seed, "strict disk", self.number),
+            program_time=lambda: self.simulator.now if self.life is None else self.life.now,
             sync_ns_max=sync_ns_max,
             listing_order=ListingOrder(mesh.seed, self.number),
         )

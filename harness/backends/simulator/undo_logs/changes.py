@@ -54,6 +54,11 @@ class Change:
     def end(self) -> int:
         return self.offset + self.length
 
+    def save_size(self, done_at: int) -> None:
+        """Let a commit of the journal save this change.  An append whose own sync has begun is left to that sync."""
+        if self.kind is not Kind.WRITE or self.safe_at == inf:
+            self.saved_ahead_at = min(self.saved_ahead_at, done_at)
+
     def undo(self, descriptor: int, *, keep: int = 0) -> None:
         """Undo all but the first `keep` bytes."""
         # A server's change is logged before its call, which may then have failed or written less.

@@ -60,7 +60,7 @@ def copy_both_ways(
         ]
 
     new_names = names.copy(new_records, lambda path: new_root / path.relative_to(root), copies.__getitem__)
-    lost = lose_power(Logs(new_data, new_names, files), now, keeps_some_names=False, tear=None)
+    lost = lose_power(Logs(new_data, new_names, files), now)
     new_data.mkdir(exist_ok=True)  # the program may have removed it, and made it again
     new_data.rename(folder / AFTER_POWER_LOSS)
     confined.remove(new_root)

@@ -1,12 +1,8 @@
 """The changes of file names that a power loss can still undo.
 
-POSIX makes a name durable only when its directory is synced.  Linux promises more, and programs rely on that:
-
-- The journals of ext4 and XFS commit these changes in their order.  So a power loss keeps the first few.
-- On ext4, XFS and Btrfs, the `fsync` of a file also saves the name that the file was created with or renamed to.
-- On ext4, `fdatasync` does so only if the file is new, or has a new size or new blocks.
-- On Btrfs, the sync of one file does not save the names of others.
-- Each of the three commits by itself within 30 s.
+POSIX makes a name durable only when its directory is synced.  ext4 promises more, and programs rely on that.  Its
+journal has these changes in their order, so a power loss keeps the first few, or none.  A commit saves all of them.
+The journal also commits by itself: at any moment, and at the latest after 30 s.
 
 A commit of ext4's journal also saves sizes without their bytes.  So the sync of one file can leave another empty after
 O_TRUNC, or with zeros in place of a short append.
@@ -17,7 +13,7 @@ from __future__ import annotations
 import os
 import stat
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import Enum
@@ -66,17 +62,20 @@ class NameChange:
     """The inode of a new file."""
     last_write: Change | None = None
     """The last unsynced change of a file that has replaced another one."""
+    sizes_before: Sequence[Change] = ()
+    """The new sizes that the journal has between the previous change of a name and this one."""
 
 
 class Names:
-    """`records` has the record of each regular file by its inode.  `random` draws what a power loss keeps."""
+    """`records` has the record of each regular file by its inode."""
 
-    def __init__(self, random: Random, records: dict[int, Unsynced]) -> None:
-        self._random, self._records = random, records
+    def __init__(self, records: dict[int, Unsynced]) -> None:
+        self._records = records
         self._changes: deque[NameChange] = deque()
         self._old_bytes = 0
         self._attempt: tuple[NameChange, int | None] | None = None
         self._resized: dict[Unsynced, None] = {}  # the files whose size no commit has begun to save
+        self._latest_sizes: deque[Change] = deque(maxlen=CHANGES_MAX)  # since the last change of a name
 
     def copy(
         self, records: dict[int, Unsynced], moved: Callable[[Path], Path], copied: Callable[[Unsynced], Unsynced]
@@ -85,7 +84,7 @@ class Names:
         changes = list(self._changes)
         if self._attempt is not None and _inode(self._attempt[0].path) != self._attempt[1]:
             changes.append(self._attempt[0])
-        names = Names(Random(0), records)
+        names = Names(records)
         for change in changes:
             removed = change.removed
             if removed is not None and removed.record is not None:
@@ -143,6 +142,8 @@ class Names:
             change.created = inode
         if change.last_write is not None:
             change.last_write.precedes_replacement = True
+        change.sizes_before = list(self._latest_sizes)
+        self._latest_sizes.clear()
         self._changes.append(change)
         self._old_bytes += _size(change)
 
@@ -155,49 +156,58 @@ class Names:
                 return
             self._old_bytes -= _size(changes.popleft())
 
-    def sync(self, done_at: int, inode: int | None = None) -> None:
-        """Save the changes up to the last one of this file or directory.  Without `inode`, save all."""
+    def commit(self, done_at: int) -> None:
+        """Save all names, and the sizes of `note_resize`."""
         self._settle()
-        found = inode is None
         for change in reversed(self._changes):
             if change.safe_at <= done_at:
                 break
-            found = found or inode in change.inodes
-            if found:
-                change.safe_at = done_at
-
-    def has_unsafe(self, now: int, inode: int | None = None) -> bool:
-        """Return whether a name of this file is not safe.  Without `inode`, whether any name or size is not."""
-        self.forget_safe(now)
-        if inode is None:
-            return bool(self._changes or self._resized)
-        return any(inode in change.inodes for change in self._changes)
-
-    def is_new(self, now: int, inode: int) -> bool:
-        """Return whether the creation of this file is not safe."""
-        self._settle()
-        unsafe = takewhile(lambda change: change.safe_at > now, reversed(self._changes))
-        return any(change.created == inode for change in unsafe)
-
-    def note_resize(self, record: Unsynced) -> None:
-        self._resized[record] = None
-
-    def sync_sizes(self, done_at: int) -> None:
+            change.safe_at = done_at
         for record in self._resized:
             record.sync_size(done_at)
         self._resized.clear()
+        self._latest_sizes.clear()
+
+    def has_unsafe(self, now: int, inode: int | None = None) -> bool:
+        """Return whether a name of this file is not safe.  Without `inode`, whether any name or size is not."""
+        if inode is None:
+            return bool(self._resized) or any(self._unsafe(now))
+        return any(inode in change.inodes for change in self._unsafe(now))
+
+    def is_new(self, now: int, inode: int) -> bool:
+        """Return whether the creation of this file is not safe."""
+        return any(change.created == inode for change in self._unsafe(now))
+
+    def _unsafe(self, now: int) -> Iterator[NameChange]:
+        self._settle()
+        return takewhile(lambda change: change.safe_at > now, reversed(self._changes))
+
+    def note_resize(self, record: Unsynced) -> None:
+        """Note that the journal has the last change of this record."""
+        self._settle()
+        self._resized[record] = None
+        self._latest_sizes.append(record.changes[-1])
 
     def clear(self) -> None:
         self._changes.clear()
+        self._latest_sizes.clear()
         self._old_bytes = 0
         self._attempt = None
 
-    def lose(self, now: int, files: Callable[[], list[tuple[Path, Unsynced]]], *, keeps_some: bool) -> list[NameChange]:
-        """Undo the last few changes, and return them, the oldest first.  `files` lists the disk's regular files."""
+    def lose(self, now: int, files: Callable[[], list[tuple[Path, Unsynced]]], draw: Random | None) -> list[NameChange]:
+        """Undo the unsafe changes, and return them, the oldest first.  `files` lists the disk's regular files.
+
+        `draw` chooses after which of them the journal has last committed by itself.  Without it, all are lost.
+        """
         self.forget_safe(now)
         lost = list(self._changes)
-        if keeps_some:
-            kept = len(lost) - self._random.randint(0, len(lost))
+        if draw is not None and lost:
+            # If no write is lost, at least one name is.  Otherwise the power loss would test no more than a kill.
+            loses_writes = any(record.has_unsafe(now) for record in self._records.values())
+            kept = len(lost) - draw.randint(0 if loses_writes else 1, len(lost))
+            for change in lost[:kept]:
+                for size in change.sizes_before:
+                    size.save_size(now)
             del lost[:kept]
         for change in reversed(lost):
             with suppress(OSError):  # native code has changed the name since

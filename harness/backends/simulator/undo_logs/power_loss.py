@@ -52,9 +52,10 @@ def _take_never_written(data: Path, files: list[tuple[Path, Unsynced]]) -> list[
     return found[:LISTED_MAX]
 
 
-def lose_power(logs: Logs, now: int, *, keeps_some_names: bool, tear: Random | None, sector_bytes: int = 1) -> Lost:
-    """`Unsynced.lose` explains `tear` and `sector_bytes`."""
-    lost_names = logs.names.lose(now, logs.files, keeps_some=keeps_some_names)
+def lose_power(logs: Logs, now: int, draw: Random | None = None, *, is_torn: bool = False) -> Lost:
+    """`draw` chooses the names that stay, and if the loss `is_torn`, the writes that stay.  Without it, none does."""
+    lost_names = logs.names.lose(now, logs.files, draw)
+    tear = draw if is_torn else None
     changes = len(lost_names)
     files, replacements = [], []
     logged = logs.files()
@@ -65,7 +66,7 @@ def lose_power(logs: Logs, now: int, *, keeps_some_names: bool, tear: Random | N
         size_before = path.stat().st_size
         failed_pages = len(record.failed_pages)
         with writable(path) as descriptor:
-            loss = record.lose(descriptor, now, tear, sector_bytes=sector_bytes)
+            loss = record.lose(descriptor, now, tear)
         changes += loss.changes
         name = _from(logs.data, path)
         if loss.of_replacement and path.is_relative_to(logs.data):

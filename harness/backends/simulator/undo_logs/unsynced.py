@@ -28,6 +28,8 @@ from harness.backends.simulator.undo_logs.failed_pages import DROPPED_FROM_CACHE
 
 CHANGES_MAX, OLD_BYTES_MAX = 100_000, 64 << 20
 """Beyond these, the oldest changes are safe, as after a kernel's write-back."""
+SECTOR_BYTES = 512
+"""A disk writes a sector whole or not at all, and databases rely on that."""
 
 
 class Loss(NamedTuple):
@@ -62,15 +64,13 @@ class Unsynced:
             copied._append(copy(change))
         return copied
 
-    @property
-    def awaits_sync(self) -> bool:
-        """Whether there is a change that no successful sync has begun to save."""
-        return bool(self.changes) and self.changes[-1].safe_at == inf
+    def has_unsafe(self, now: int) -> bool:
+        return bool(self.changes) and self.changes[-1].safe_at > now
 
     @property
     def dirty(self) -> bool:
         """Whether a sync would have to write, and so could fail."""
-        return self.awaits_sync and self.changes[-1].kind is not Kind.FAILED_SYNC
+        return bool(self.changes) and self.changes[-1].safe_at == inf and self.changes[-1].kind is not Kind.FAILED_SYNC
 
     def needs_commit(self, now: int) -> bool:
         """Return whether the file's size or its blocks have changed.  Only then must `fdatasync` commit the journal."""
@@ -142,12 +142,11 @@ class Unsynced:
         self._blocks_safe_at = min(self._blocks_safe_at, done_at)
 
     def sync_size(self, done_at: int) -> None:
-        """Save what is journaled, but no bytes.  An append whose own sync has begun is left to that sync."""
+        """Save what is journaled, but no bytes."""
         for change in reversed(self._journaled):
             if change.saved_ahead_at <= done_at:
                 break
-            if change.kind is not Kind.WRITE or change.safe_at == inf:
-                change.saved_ahead_at = done_at
+            change.save_size(done_at)
 
     def sync_range(self, descriptor: int, start: int, end: int, now: int, done_at: int) -> None:
         """Save the size, and the pages that have these bytes.  `descriptor` must be readable."""
@@ -190,24 +189,24 @@ class Unsynced:
         failed.may_be_dropped = False
         return are_dropped
 
-    def lose(self, descriptor: int, now: int, tear: Random | None, *, sector_bytes: int = 1) -> Loss:
+    def lose(self, descriptor: int, now: int, tear: Random | None) -> Loss:
         """Leave what the disk has.  With `tear`, the first changes stay, and a part of the next.
 
         That part ends between two sectors, or else is the new end of the file.
         """
         self.failed_pages.drop(descriptor)
-        loss = self._undo(descriptor, now, tear, sector_bytes) if self.changes else Loss(0)
+        loss = self._undo(descriptor, now, tear) if self.changes else Loss(0)
         os.utime(descriptor, ns=(self.modified, self.modified))
         self.clear()
         return loss
 
-    def _undo(self, descriptor: int, now: int, tear: Random | None, sector_bytes: int) -> Loss:
+    def _undo(self, descriptor: int, now: int, tear: Random | None) -> Loss:
         changes = list(self.changes)
         begun = sum(change.at <= now for change in changes)  # the node has made the others ahead of the time
         first_lost = kept_bytes = 0
         if tear and begun:
             first_lost = tear.randrange(begun)
-            kept_bytes = _kept_of(changes[first_lost], tear, sector_bytes)
+            kept_bytes = _kept_of(changes[first_lost], tear)
 
         lost = changes[first_lost:]
         for change in reversed(lost[1:]):
@@ -240,13 +239,13 @@ def _lost_writes(lost: list[Change], kept_bytes: int, now: int) -> list[range]:
     return writes
 
 
-def _kept_of(torn: Change, tear: Random, sector_bytes: int) -> int:
+def _kept_of(torn: Change, tear: Random) -> int:
     """Draw how many bytes of a torn change stay."""
     if torn.length <= 1 or torn.kind is Kind.REMAP:
         return 0
     cut = torn.offset + tear.randrange(1, torn.length)
     if cut < torn.size:
-        cut -= cut % sector_bytes
+        cut -= cut % SECTOR_BYTES
     return max(0, cut - torn.offset)
 
 

@@ -1,12 +1,10 @@
 """An open file of a node.  Each change can fail, is part of the trace, and can be undone until it is synced.
 
-A write goes to the real file at once, so reads need no patch.  Before that, the bytes that it replaces go into the
-file's undo log, an `Unsynced`.  A sync only marks the entries of that log as safe, and takes virtual time.
+The disk learns of a change, and then the real file gets it at once.  So reads need no patch.
 """
 
 from __future__ import annotations
 
-import fcntl
 import os
 import posix  # has the functions of `os` without the patches
 import stat
@@ -19,11 +17,12 @@ from harness.backends.simulator.aio.disk.files import BYTES_MAX
 from harness.backends.simulator.aio.disk.handles import descriptors
 from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.patching import outside
-from harness.backends.simulator.undo_logs.changes import Change, Kind, is_in_hole
+from harness.backends.simulator.undo_logs.ext4 import ALL_BYTES, OpenFile
 from harness.backends.simulator.undo_logs.file_names import Naming
 from harness.backends.simulator.undo_logs.unsynced import Unsynced
 
 _SYNCS_EACH_WRITE = os.O_SYNC | os.O_DSYNC
+_WHOLE_FILE = range(ALL_BYTES)
 _WRITABLE = os.O_WRONLY | os.O_RDWR
 _RWF_DSYNC, _RWF_SYNC = 2, 4  # conda's Python and that of macOS lack these names
 
@@ -56,29 +55,21 @@ class Descriptor:
         size = memoryview(data).nbytes
         if not size:
             return 0
-        if not self.disk.finds_no_space_later(self.disk.strict):
-            self._may_fail(syncs=False)
+        self.disk.may_fail_to_write()
 
-        status = posix.fstat(number)
+        file = self._file(number)
         position = posix.lseek(number, 0, os.SEEK_CUR)
         if flags & os.O_APPEND:  # on Linux, even `pwrite` then appends
-            start = status.st_size
+            start = file.status.st_size
         else:
             start = position if offset is None else offset
         self._limit(start + size)
-
-        unsynced = self.disk.unsynced(self.path, status)
-        if dropped := unsynced.dropped_before_write(start, start + size):
-            self._drop(number, unsynced, dropped)
-        old = posix.pread(number, size, start) if start < status.st_size else b""
-        fills_hole = is_in_hole(number, start, old)
+        self.disk.will_write(file, start, size)
         if offset is None:
             length = posix.write(number, data)
         else:
             length = posix.pwrite(number, data, offset)
-        self._changed(
-            number, unsynced, Change(self.node.now, start, length, old, status.st_size, fills_hole=fills_hole)
-        )
+        self._changed(file)
 
         if flags & _SYNCS_EACH_WRITE:
             try:
@@ -95,33 +86,25 @@ class Descriptor:
             )
         return length
 
-    def _drop(self, number: int, unsynced: Unsynced, pages: list[int]) -> None:
-        flags = fcntl.fcntl(number, fcntl.F_GETFL)
-        fcntl.fcntl(number, fcntl.F_SETFL, flags & ~os.O_APPEND)  # or the old bytes would go to the end
-        unsynced.failed_pages.drop(number, pages)
-        fcntl.fcntl(number, fcntl.F_SETFL, flags)
-
     def truncate(self, number: int, size: int) -> None:
-        status = posix.fstat(number)
-        if size != status.st_size:
-            self._report("truncate", before=True)
-            self._resize(number, size)
-            self._report("truncate")
-        elif unsynced := self.disk.inodes.get(status.st_ino):
-            unsynced.keep_size(size, self.node.now)
+        file = self._file(number)
+        if size == file.status.st_size:
+            self.disk.will_resize(file, size)
+            return
+        self._report("truncate", before=True)
+        self._resize(number, size)
+        self._report("truncate")
 
     def _resize(self, number: int, size: int) -> None:
-        """Even with O_SYNC, ext4 does not sync a new size."""
-        status = posix.fstat(number)
-        if size != status.st_size:
+        file = self._file(number)
+        if size != file.status.st_size:
             self._limit(size)
-            old = posix.pread(number, max(0, status.st_size - size), size)
+            self.disk.will_resize(file, size)
             posix.ftruncate(number, size)
-            change = Change(self.node.now, size, 0, old, status.st_size, Kind.RESIZE)
-            self._changed(number, self.disk.unsynced(self.path, status), change)
+            self._changed(file)
 
     def allocate(self, number: int, offset: int, length: int) -> None:
-        self._may_fail(syncs=False)
+        self.disk.may_fail(syncs=False)
         self._resize(number, max(offset + length, posix.fstat(number).st_size))
 
     def fdatasync(self, number: int) -> None:
@@ -132,53 +115,30 @@ class Descriptor:
         self.sync(number, data_only=data_only)
 
     def _may_fail_to_sync(self, number: int) -> None:
-        """After a failure, Linux does not try the writes again.  So the next sync may succeed without them.
-
-        Each descriptor that was open at the failure gets the error once.
-        """
-        unsynced = self.disk.unsynced(self.path, posix.fstat(number))
-        if unsynced.dirty:
-            try:
-                self._may_fail(syncs=True)
-            except OSError as error:
-                unsynced.error = OSError(*error.args)  # a traceback would keep the program's objects
-                unsynced.fail_sync(number, self.node.now, self.disk.strict)
-                self.disk.names.note_resize(unsynced)
-                self.node.host.simulator.note(b"node %d fails to sync a file: " % self.node.place.number)
+        """Each descriptor that was open at a failure gets the error once."""
+        file = self._file(number)
+        unsynced = self.disk.unsynced(self.path, file.status)
+        try:
+            self.disk.may_fail_to_sync(file)
+        except OSError as error:
+            unsynced.error = OSError(*error.args)  # a traceback would keep the program's objects
+            self.node.host.simulator.note(b"node %d fails to sync a file: " % self.node.place.number)
         if unsynced.error is not None and unsynced.error is not self.known_error:
             self.known_error = unsynced.error
             raise OSError(*unsynced.error.args)
 
-    def sync(self, number: int, *, data_only: bool, written: range | None = None, whole_node: bool = False) -> None:
-        """What another thread writes during the sync is not saved by it.  With `written`, only those pages are."""
+    def sync(self, number: int, *, data_only: bool, written: range = _WHOLE_FILE, whole_node: bool = False) -> None:
+        """Sync a directory, or the pages of a file that have the bytes `written`."""
         self._report("sync", before=True)
-        span = self.disk.sync_ns(self.node.now)
-        status = posix.fstat(number)
-        done_at = self.node.now + span
-        unsynced = self.disk.unsynced(self.path, status)
-        now = self.node.now
-        commits = not data_only or unsynced.needs_commit(now) or self.disk.names.is_new(now, status.st_ino)
-        if commits and unsynced.awaits_sync:
-            self.disk.names.sync_sizes(done_at)
-        if written is None:
-            unsynced.sync(done_at)
-        else:
-            unsynced.forget_safe(self.disk.now())
-            unsynced.sync_range(number, written.start, written.stop, self.node.now, done_at)
-        if commits:
-            self.disk.names.sync(done_at, status.st_ino)
+        file = self._file(number)
+        span = self.disk.sync(file, data_only=data_only, start=written.start, end=written.stop)
         self.node.block(span, whole_node=whole_node)
-        self.node.host.simulator.note(b"node %d syncs a file: " % self.node.place.number)
+        what = b"directory" if file.is_directory else b"file"
+        self.node.host.simulator.note(b"node %d syncs a %b: " % (self.node.place.number, what))
         self._report("sync")
 
-    def sync_directory(self, number: int) -> None:
-        self._report("sync", before=True)
-        span = self.disk.sync_ns(self.node.now)
-        self.disk.names.sync(self.node.now + span, posix.fstat(number).st_ino)
-        self.disk.names.sync_sizes(self.node.now + span)
-        self.node.block(span)
-        self.node.host.simulator.note(b"node %d syncs a directory: " % self.node.place.number)
-        self._report("sync")
+    def _file(self, number: int) -> OpenFile:
+        return OpenFile(number, self.path, posix.fstat(number))
 
     def _report(self, action: str, *, before: bool = False) -> None:
         file_fence.report_step(self.node, action, self.path, before=before)
@@ -193,17 +153,10 @@ class Descriptor:
         if size > BYTES_MAX:
             fence.end_run(f"{fence.place()} makes {Path(self.path).name} larger than 1 GiB, the simulator's limit")
 
-    def _may_fail(self, *, syncs: bool) -> None:
-        if not self.disk.native:
-            self.disk.may_fail(syncs=syncs)
-
-    def _changed(self, number: int, unsynced: Unsynced, change: Change) -> None:
-        unsynced.forget_safe(self.disk.now())
-        unsynced.add(change)
+    def _changed(self, file: OpenFile) -> None:
+        unsynced = self.disk.records[file.status.st_ino]
         self.disk.native_files.note_own_write(unsynced)
-        if change.is_journaled:
-            self.disk.names.note_resize(unsynced)
-        self.stamp(number, unsynced)
+        self.stamp(file.descriptor, unsynced)
         persisted(self.node, "changes a file")
 
 
@@ -232,7 +185,7 @@ def open_descriptor(node: AsyncioNode, path: Any, flags: int, mode: int = 0o777,
     real_flags = _real_flags(flags, is_below_disk=is_below_disk)
     if flags & os.O_CREAT and not os.path.lexists(found):
         file_fence.report_step(node, "create", found, before=True)
-        disk.will_change_name(Naming.CREATE, found, node.now)
+        disk.will_change_name(Naming.CREATE, Path(found))
     number = outside(posix.open, path, real_flags, mode, dir_fd=dir_fd)  # the audit event lacks dir_fd
 
     status = posix.fstat(number)
@@ -241,13 +194,13 @@ def open_descriptor(node: AsyncioNode, path: Any, flags: int, mode: int = 0o777,
     if not descriptor.on_disk:
         return number
     if is_new:
-        disk.inodes[status.st_ino] = Unsynced(0)  # a removed file may have had this inode
-        descriptor.stamp(number, disk.inodes[status.st_ino])
+        disk.records[status.st_ino] = Unsynced(0)  # a removed file may have had this inode
+        descriptor.stamp(number, disk.records[status.st_ino])
         disk.keep_power_until(node.now)
         file_fence.report_step(node, "create", found)
     elif flags & os.O_TRUNC:
         descriptor.truncate(number, 0)
-    if unsynced := disk.inodes.get(status.st_ino):
+    if unsynced := disk.records.get(status.st_ino):
         descriptor.known_error = unsynced.error
     return number
 

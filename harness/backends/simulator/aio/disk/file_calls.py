@@ -192,7 +192,7 @@ def _sync_other(number: int) -> None:
     is_directory = stat.S_ISDIR(posix.fstat(number).st_mode)  # a closed descriptor is still an error
     descriptor = descriptors.get(number)
     if is_directory and descriptor and is_below(descriptor.path, descriptor.disk.root):
-        descriptor.sync_directory(number)
+        descriptor.sync(number, data_only=False)
 
 
 def _patch_syncs_of_macos() -> None:
@@ -212,9 +212,7 @@ def _patch_syncs_of_macos() -> None:
 def _sync_all(node: AsyncioNode) -> None:
     disk = require_life(node).host.disk
     report_step(node, "sync", str(disk.path), before=True)
-    span = disk.sync_ns(node.now)
-    disk.sync_all(node.now + span)
-    node.block(span)
+    node.block(disk.sync_all())
     report_step(node, "sync", str(disk.path))
 
 
@@ -245,7 +243,7 @@ def _set_times(node: AsyncioNode, path: Any, times: Any = None, *, ns: Any = Non
     else:
         posix.utime(path, times, ns=ns or (node.wall(), node.wall()), **options)
     # The new time must not look like a write of native code.
-    known = disk.inodes.get(before.st_ino)
+    known = disk.records.get(before.st_ino)
     if known and stat.S_ISREG(before.st_mode) and known.modified == before.st_mtime_ns:
         known.modified = posix.stat(path, **options).st_mtime_ns
 

@@ -170,10 +170,10 @@ def _change(node: AsyncioNode | None, event: str, arguments: tuple[Any, ...]) ->
         return
     if event == "os.rename":
         report_step(node, "rename", paths[1], before=True)
-        node.host.disk.will_change_name(Naming.RENAME, paths[1], node.now, source=paths[0])
+        node.host.disk.will_change_name(Naming.RENAME, Path(paths[1]), Path(paths[0]))
     elif (event in _REMOVALS and exists) or (event in _CREATIONS and not exists):
         report_step(node, "remove" if exists else "create", paths[-1], before=True)
-        node.host.disk.will_change_name(Naming.REMOVE if exists else _CREATIONS[event], paths[-1], node.now)
+        node.host.disk.will_change_name(Naming.REMOVE if exists else _CREATIONS[event], Path(paths[-1]))
 
 
 def _connect(node: AsyncioNode, name: str) -> None:

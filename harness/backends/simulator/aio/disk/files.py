@@ -1,9 +1,6 @@
-"""The disk of a simulated node: a real directory, and the changes in it that are not synced.
+"""The disk of an asyncio program: the front of `undo_logs.ext4` for Python's file calls.
 
-The directory always shows what the program would read.  Two undo logs say how the simulated disk differs from that: an
-`Unsynced` for the content of each file, and `Names` for the directory entries.  A kill leaves both alone, as it leaves
-a kernel's cache.  A power loss undoes first some changes of names, and then the writes.  `native_files` says what it
-does if native code has written a file.
+Native code passes by these calls.  `native_files` says what a power loss does if such code has written a file.
 
 A program that blocks in a sync runs ahead of the simulator's time.  A power loss undoes its later writes, but may
 keep a change of names.  So the disk loses power no earlier than the latest such change.  Other nodes cannot tell.
@@ -11,29 +8,27 @@ keep a change of names.  So the disk loses power no earlier than the latest such
 
 from __future__ import annotations
 
+import fcntl
 import os
 import posix  # has the functions of `os` without the patches
 import stat
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
-from faults.kinds.kill import POWER_LOSSES
-from harness.backends.damage import damage
-from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.disk.handles import Handles
 from harness.backends.simulator.aio.disk.native_files import NativeFiles
 from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.listing_order import ListingOrder
-from harness.backends.simulator.undo_logs.copies import CopiedRecords, copy_as_it_is, copy_both_ways
-from harness.backends.simulator.undo_logs.file_names import Names, Naming
-from harness.backends.simulator.undo_logs.power_loss import Logs, end_program, lose_power
+from harness.backends.simulator.undo_logs.copies import CopiedRecords, copy_as_it_is
+from harness.backends.simulator.undo_logs.ext4 import ALL_BYTES, Ext4, OpenFile
+from harness.backends.simulator.undo_logs.file_names import Naming
 from harness.backends.simulator.undo_logs.unsynced import Unsynced
 from harness.backends.simulator.view import AS_IT_IS, DiskView
 from harness.plan.limits import SECOND
-from harness.plan.plan import Plan
 from harness.support import confined
 
 BYTES_MAX = 1 << 30
@@ -46,7 +41,7 @@ class Entry(NamedTuple):
     content: bytes
 
 
-class Files(Disk):
+class Files(Ext4):
     """`root` has the data directory `path`, and the node's home and temporary directory."""
 
     def __init__(
@@ -55,29 +50,24 @@ class Files(Disk):
         path: Path,
         now: Callable[[], int],
         *,
-        strict: Random,
+        program_time: Callable[[], int],
         sync_ns_max: int,
         listing_order: ListingOrder,
     ) -> None:
-        super().__init__(random, sync_ns_max=sync_ns_max)
-        self.path = path
+        super().__init__(random, path, [path.parent], now, sync_ns_max=sync_ns_max)
         self.root = path.parent
         self.cwd = str(path)
-        self.now = now
+        self._time_of_life = program_time
         self.own_folders: set[str] = set()
         """The folders in `root` that stand for the home or for /tmp.  See `own_folders`."""
         self.handles = Handles()
-        self.inodes: dict[int, Unsynced] = {}
-        self.strict = strict
         self.listing_order = listing_order
-        self.names = Names(strict, self.inodes)
         self.native = ""
         """What writes to this disk without Python's file calls."""
         self.native_files = NativeFiles()
         self._powered_until = 0
         self.step_at = 0
         """While a step on a file is reported, the program's time.  A power loss at that step comes at this time."""
-        self.watch = DiskWatch([self.root], lambda: self.sync_all(0))
         path.mkdir(parents=True)
 
     def ready(self) -> None:
@@ -94,19 +84,33 @@ class Files(Disk):
                 record.modified -= SECOND
                 os.utime(path, ns=(record.modified, record.modified))
 
-    def sync_all(self, done_at: int) -> None:
-        self.names.sync(done_at)
-        for unsynced in self.inodes.values():
-            unsynced.sync(done_at)
+    def _program_time(self) -> int:
+        return self._time_of_life()
 
-    def will_change_name(self, naming: Naming, path: str, now: int, *, source: str | None = None) -> None:
-        """Call this before the program creates, removes or replaces `path`."""
-        if not self.native and self.root in Path(path).parents:
-            self.names.forget_safe(self.now())
-            self.names.will_change(naming, Path(path), now, source=Path(source) if source else None)
+    def _record_of(self, file: OpenFile, start: int = 0, end: int = ALL_BYTES) -> Unsynced:
+        record = self.unsynced(file.path, file.status)
+        record.forget_safe(self.now())
+        return record
 
-    def written(self) -> bool:
-        return self.watch.written()
+    @contextmanager
+    def _opened(self, file: OpenFile, flags: int) -> Iterator[int]:
+        """Lend the program's descriptor, which can always read.  With O_APPEND, our writes would go to the end."""
+        number = file.descriptor
+        position, own_flags = posix.lseek(number, 0, os.SEEK_CUR), fcntl.fcntl(number, fcntl.F_GETFL)
+        fcntl.fcntl(number, fcntl.F_SETFL, own_flags & ~os.O_APPEND)
+        try:
+            yield number
+        finally:
+            fcntl.fcntl(number, fcntl.F_SETFL, own_flags)
+            posix.lseek(number, position, os.SEEK_SET)
+
+    def will_change_name(self, naming: Naming, path: Path, source: Path | None = None) -> None:
+        if not self.native and self.root in path.parents:
+            super().will_change_name(naming, path, source)
+
+    def may_fail(self, *, syncs: bool) -> None:
+        if not self.native:
+            super().may_fail(syncs=syncs)
 
     def keep_power_until(self, time: int) -> None:
         self._powered_until = max(self._powered_until, time)
@@ -114,14 +118,14 @@ class Files(Disk):
     def unsynced(self, path: str | Path, status: os.stat_result) -> Unsynced:
         """Return the record of a file, and notice whether native code has written the file."""
         if not self._is_known(status):
-            self.inodes[status.st_ino] = Unsynced(status.st_mtime_ns)
+            self.records[status.st_ino] = Unsynced(status.st_mtime_ns)
             if status.st_size:
                 self.native = self.native or f"native code writes {Path(path).name}"
-                self.native_files.note_write(Path(path).name, self.inodes[status.st_ino])
-        return self.inodes[status.st_ino]
+                self.native_files.note_write(Path(path).name, self.records[status.st_ino])
+        return self.records[status.st_ino]
 
     def _is_known(self, status: os.stat_result) -> bool:
-        known = self.inodes.get(status.st_ino)
+        known = self.records.get(status.st_ino)
         return known is not None and known.modified == status.st_mtime_ns
 
     def _walk(self) -> list[tuple[Path, os.stat_result]]:
@@ -152,8 +156,6 @@ class Files(Disk):
     def crash(self, fate: str) -> Lost:
         self.cwd = str(self.path)
         self.watch.stopped(wiped=fate == "wipe")
-        if fate in POWER_LOSSES:
-            self.watch.before_power_loss()
         has_native_files = fate != "wipe" and bool(self.uncontrolled())
         self.native_files.is_serving = False
         if has_native_files and not self.native_files.may_sync_any:
@@ -162,11 +164,7 @@ class Files(Disk):
             self._renew_files([] if fate == "wipe" else self.copy())
             return Lost()
         self.handles.close()
-        logs = Logs(self.path, self.names, self._files)
-        if fate == "keep":
-            return end_program(logs, self.inodes.values())
-        tear = self._random if fate == "torn" else None
-        return lose_power(logs, self._power_ends_at(), keeps_some_names=True, tear=tear)
+        return self._end_program(fate)
 
     def _renew_files(self, entries: list[Entry]) -> None:
         """In new files, no lock or descriptor of native code has an effect."""
@@ -178,13 +176,10 @@ class Files(Disk):
         logs = {path: record.copy() for path, record in self._files() if record not in self.native_files.records}
         self._renew_files(self.copy())
         for path, record in logs.items():
-            self.inodes[path.stat().st_ino] = record
+            self.records[path.stat().st_ino] = record
 
     def _power_ends_at(self) -> int:
         return max(self.now(), self._powered_until, self.step_at)
-
-    def directory(self) -> Path:
-        return self.path
 
     def view(self, folder: Path) -> DiskView:
         if native := self.native or self._unnoticed_native_writes():
@@ -192,11 +187,7 @@ class Files(Disk):
             return DiskView(
                 [AS_IT_IS], note=f"no copy after a power loss: {native}, and the simulator cannot undo that"
             )
-        names, records = self.names, self.inodes
-        if not self.watch.is_installed:  # a power loss takes nothing of the set-up
-            names, records = Names(Random(0), {}), {}
-        now = self._power_ends_at()
-        return copy_both_ways(self.path, folder, names, records, now=now, root=self.root, copies=CopiedRecords())
+        return self._copy_both_ways(folder, self.root, CopiedRecords())
 
     def _unnoticed_native_writes(self) -> str:
         """Return what `uncontrolled` would, but note nothing."""
@@ -204,12 +195,6 @@ class Files(Disk):
             if stat.S_ISREG(status.st_mode) and status.st_size and not self._is_known(status):
                 return f"native code writes {path.name}"
         return ""
-
-    def damage(self, how: str, plan: Plan, fault: str, node: int) -> str:
-        for unsynced in self.inodes.values():  # a later power loss could not undo writes to a changed file
-            unsynced.clear()
-        self.names.clear()
-        return damage(self.path, how, plan, fault, node)
 
     def copy(self) -> list[Any]:
         found = self._walk()
@@ -247,9 +232,9 @@ class Files(Disk):
         confined.remove(self.root)
         self.path.mkdir(parents=True)
         self.own_folders &= {str(entry.name) for entry in entries}
-        self.inodes.clear()
+        self.records.clear()
         self.native_files.records.clear()
-        self.names.clear()
+        self._names.clear()
         for name, mode, modified, content in entries:
             path = self.root / name
             if stat.S_ISDIR(mode):
@@ -260,7 +245,7 @@ class Files(Disk):
                 path.write_bytes(content)
                 path.chmod(mode)
                 os.utime(path, ns=(modified, modified))
-                self.inodes[path.stat().st_ino] = Unsynced(modified)
+                self.records[path.stat().st_ino] = Unsynced(modified)
 
 
 def _entries_below(directory: Path) -> Iterator[tuple[Path, os.stat_result]]:

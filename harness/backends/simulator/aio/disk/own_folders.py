@@ -61,7 +61,7 @@ def _make_own(disk: Files, folder: PrivateFolder, inner: PurePath) -> None:
     if folder.first_link(inner) is not None:
         folder.make_own(inner)
         if os.path.lexists(copy := folder.path / inner) and stat.S_ISREG((status := copy.lstat()).st_mode):
-            disk.inodes[status.st_ino] = Unsynced(status.st_mtime_ns)  # or it would look like a file of native code
+            disk.records[status.st_ino] = Unsynced(status.st_mtime_ns)  # or it would look like a file of native code
 
 
 def _call(

@@ -17,7 +17,7 @@ from harness.backends.simulator.lockstep.kernel.calls.streams import IO_VECTOR, 
 from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
 from harness.backends.simulator.lockstep.kernel.decisions.rows import Flags
 from harness.backends.simulator.lockstep.kernel.machine.file_changes import FileChanges
-from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, Storage, answer_of, opened
+from harness.backends.simulator.lockstep.kernel.machine.storage import Storage, answer_of, opened
 from harness.backends.simulator.lockstep.kernel.machine.syncs import Outcome, Syncs
 from harness.backends.simulator.lockstep.kernel.machine.writes import (
     WRITE_BYTES_MAX,
@@ -29,6 +29,7 @@ from harness.backends.simulator.lockstep.kernel.process import Descriptor, Threa
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.stuck import refuse
 from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.simulator.undo_logs.ext4 import ALL_BYTES
 
 IOCB = struct.Struct("<Q4xIH2xiQqqQIi")
 PREAD, PWRITE, FSYNC, FDSYNC, POLL, PREADV, PWRITEV = 0, 1, 2, 3, 5, 7, 8

@@ -13,11 +13,12 @@ from collections.abc import Callable
 from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.abi import Call, as_int, system_call
-from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, Storage, answer_of, opened
+from harness.backends.simulator.lockstep.kernel.machine.storage import Storage, answer_of, opened
 from harness.backends.simulator.lockstep.kernel.machine.writes import Watcher
 from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 from harness.backends.simulator.undo_logs.changes import PAGE_BYTES
+from harness.backends.simulator.undo_logs.ext4 import ALL_BYTES, OpenFile
 
 KEEP_SIZE, PUNCH_HOLE, COLLAPSE_RANGE, ZERO_RANGE, INSERT_RANGE = 1, 2, 8, 0x10, 0x20
 RESERVING = (0, KEEP_SIZE)

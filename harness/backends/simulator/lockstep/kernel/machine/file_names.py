@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import FileSteps
-from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, Storage
+from harness.backends.simulator.lockstep.kernel.machine.storage import Storage
 from harness.backends.simulator.lockstep.kernel.machine.writes import Watcher
 from harness.backends.simulator.lockstep.kernel.paths import (
     AT,
@@ -21,6 +21,7 @@ from harness.backends.simulator.lockstep.kernel.paths import (
 )
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.simulator.undo_logs.ext4 import ALL_BYTES, OpenFile
 
 RENAME_EXCHANGE = 2
 

@@ -3,34 +3,14 @@
 from __future__ import annotations
 
 import os
-import stat
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 from harness.backends.simulator.lockstep.kernel.abi import as_int
 from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
-
-ALL_BYTES = 1 << 62
-"""An offset beyond the end of each file."""
-
-
-class OpenFile(NamedTuple):
-    """A regular file or a directory on the disk.  `descriptor` is ours, and may share its position with a program's."""
-
-    descriptor: int
-    path: str
-    status: os.stat_result
-
-    @property
-    def is_directory(self) -> bool:
-        return stat.S_ISDIR(self.status.st_mode)
-
-    @property
-    def link(self) -> str:
-        """A path that opens the file anew, even if it has no name."""
-        return f"/proc/self/fd/{self.descriptor}"
+from harness.backends.simulator.undo_logs.ext4 import ALL_BYTES, OpenFile
 
 
 class Storage(Protocol):

@@ -17,11 +17,12 @@ from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import Call, as_int
 from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import FileSteps
-from harness.backends.simulator.lockstep.kernel.machine.storage import OpenFile, Storage, answer_of
+from harness.backends.simulator.lockstep.kernel.machine.storage import Storage, answer_of
 from harness.backends.simulator.lockstep.kernel.process import Descriptor, Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.simulator.undo_logs.ext4 import OpenFile
 
 MS_ASYNC, MS_SYNC = 1, 4
 ELSEWHERE_NS = 300_000

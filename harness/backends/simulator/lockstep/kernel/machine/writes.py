@@ -17,8 +17,6 @@ from harness.backends.simulator.lockstep.kernel.calls.newer_flags import AT_POSI
 from harness.backends.simulator.lockstep.kernel.calls.streams import IO_VECTOR, VECTORS_MAX
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import FileSteps
 from harness.backends.simulator.lockstep.kernel.machine.storage import (
-    ALL_BYTES,
-    OpenFile,
     Storage,
     answer_of,
     file_behind,
@@ -27,6 +25,7 @@ from harness.backends.simulator.lockstep.kernel.machine.storage import (
 from harness.backends.simulator.lockstep.kernel.machine.syncs import Outcome, Syncs
 from harness.backends.simulator.lockstep.kernel.process import Descriptor, Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.simulator.undo_logs.ext4 import ALL_BYTES, OpenFile
 
 Watcher = Callable[[Tree, Thread], int | None]
 """A handler that returns None if the call shall go on as usual."""
