@@ -72,11 +72,7 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
             source = TomlFile(PYPROJECT, self.root / PYPROJECT) if self.root else PYPROJECT
             require(folder.is_dir(), source, "tool.knhk.campaigns", said)
             for path in sorted(folder.rglob("*.toml")):
-                if (
-                    path.is_file()
-                    and path.name != PYPROJECT
-                    and _CAMPAIGN_KEY.search(read_bytes(path).replace(b"\0", b""))
-                ):
+                if path.is_file() and path.name != PYPROJECT and _CAMPAIGN_KEY.search(read_bytes(path)):
                     other = found.setdefault(path.stem, path)
                     require(other.samefile(path), str(path), "", f"has the same name as {other}; rename one of them")
         return found

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 import stat
-from codecs import BOM_UTF8
 from pathlib import Path
 from typing import Annotated, Literal
 
@@ -171,7 +170,7 @@ def _decoded(path: Path) -> NodeFile:
             raise ConfigError(f"is larger than the limit of {FILE_BYTES_MAX >> 20} MiB")
         if _DEEP_KEY.search(text):
             raise ConfigError("has a key of more than 100 parts")
-        return msgspec.toml.decode(text.removeprefix(BOM_UTF8), type=NodeFile)
+        return msgspec.toml.decode(text.decode("utf-8-sig"), type=NodeFile)
     except OSError as error:
         raise ConfigError(f"cannot be read: {error.strerror}") from None
     except msgspec.ValidationError as error:
@@ -339,8 +338,8 @@ def _read_secret(path: Path, what: str) -> str:
             secret = file.read(SECRET_BYTES_MAX + 1)
             if len(secret) > SECRET_BYTES_MAX:
                 raise ConfigError(f"{what}: {path} has more than {SECRET_BYTES_MAX} bytes")
-            return secret.removeprefix(BOM_UTF8).decode("ascii").strip()
-    except UnicodeDecodeError:
+            return secret.decode("utf-8-sig").encode("ascii").decode().strip()
+    except UnicodeError:
         raise ConfigError(f"{what}: {path} is not text") from None
     except OSError as error:
         raise ConfigError(f"{what}: {path} cannot be read: {error.strerror}") from None

@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 import re
 import sys
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -79,8 +78,6 @@ class Reading:
 
 def decode(data: bytes | bytearray) -> str:
     """Bytes that are not UTF-8 become surrogates, because only `rows` knows whether they matter."""
-    if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
-        return data[: len(data) & ~1].decode("utf-16", "surrogatepass")
     return data.decode("utf-8-sig", "surrogateescape")
 
 
@@ -99,6 +96,8 @@ def rows(text: str, reading: Reading | None = None, events_before: int = 0) -> I
         text = text.rstrip("\0\n")
         reading.notes.append(f"line {_line(text, len(text))}: the zero bytes at the end of the file are ignored")
     if not text.isascii() and (byte := re.search(_BYTE, text)):
+        if byte.start() == 0:  # as in UTF-16
+            raise HistoryError("line 1: is not UTF-8; save the file as UTF-8")
         reading.notes.append(f"line {_line(text, byte.start())}: bytes that are not UTF-8 are ignored, from here on")
         return map(_in_utf8, _rows(_STRAY_BYTES.sub("", text), reading, events_before))
     return _rows(text, reading, events_before)

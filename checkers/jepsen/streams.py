@@ -8,7 +8,6 @@ and notes are its.
 from __future__ import annotations
 
 import re
-from codecs import BOM_UTF8
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache
@@ -71,7 +70,6 @@ def _blocks(chunks: Iterator[bytes], reading: Reading) -> Iterator[Iterable[Row]
         end = data.rindex(b"\n") + 1
         block = data[:end]
         if not last:
-            block = block.removeprefix(BOM_UTF8)
             if block[0] in b"[(":
                 opener = chr(block.pop(0))
             start = _JSON_START if opener != "(" and _JSON_START.match(block) else _EDN_START

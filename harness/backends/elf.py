@@ -1,69 +1,22 @@
-"""Reads the tables of a 64-bit ELF file (elf(5)).  The functions raise `struct.error` if the file is cut short."""
+"""Finds the code in an ELF file (elf(5)) that pyelftools has opened.  The functions raise ELFError."""
 
 from __future__ import annotations
 
-import mmap
-import struct
 from collections.abc import Iterator
-from typing import NamedTuple
 
-HEADER = struct.Struct("<32xQQ8xH2xH2x")  # where the segments and the sections are, and their numbers
-SEGMENT = struct.Struct("<IIQQ8xQ16x")
-SECTION = struct.Struct("<4xIQ8xQQI20x")
-SYMBOL = struct.Struct("<IB3xQQ")
-PT_LOAD, PF_X = 1, 1
-SHT_SYMTAB, SHT_DYNSYM = 2, 11
-SHF_ALLOC, SHF_EXECINSTR = 2, 4
-STT_FUNC = 2
-
-Content = bytes | mmap.mmap
+from elftools.elf.constants import P_FLAGS
+from elftools.elf.elffile import ELFFile
+from elftools.elf.sections import SymbolTableSection
+from elftools.elf.segments import Segment
 
 
-class Segment(NamedTuple):
-    type: int
-    rights: int
-    start: int
-    address: int
-    size: int
+def code_segments(elf: ELFFile) -> list[Segment]:
+    return [segment for segment in elf.iter_segments("PT_LOAD") if segment["p_flags"] & P_FLAGS.PF_X]
 
 
-class Section(NamedTuple):
-    type: int
-    flags: int
-    start: int
-    size: int
-    link: int
-
-
-class Function(NamedTuple):
-    name: bytes
-    address: int
-    size: int
-
-
-def file_size(header: bytes) -> int:
-    """The table of sections comes last in a file."""
-    _, sections_at, _, count = HEADER.unpack(header)
-    return int(sections_at + count * SECTION.size)
-
-
-def code_segments(content: Content) -> list[Segment]:
-    start, _, count, _ = HEADER.unpack_from(content)
-    segments = map(Segment._make, SEGMENT.iter_unpack(content[start : start + count * SEGMENT.size]))
-    return [segment for segment in segments if segment.type == PT_LOAD and segment.rights & PF_X]
-
-
-def sections(content: Content) -> list[Section]:
-    _, start, _, count = HEADER.unpack_from(content)
-    return list(map(Section._make, SECTION.iter_unpack(content[start : start + count * SECTION.size])))
-
-
-def functions(content: Content) -> Iterator[Function]:
-    all_sections = sections(content)
-    for table in all_sections:
-        if table.type not in (SHT_SYMTAB, SHT_DYNSYM):
-            continue
-        for name_at, kind, address, size in SYMBOL.iter_unpack(content[table.start : table.start + table.size]):
-            if kind & 0xF == STT_FUNC:
-                begin = all_sections[table.link].start + name_at
-                yield Function(content[begin : content.find(b"\0", begin)], address, size)
+def functions_in(elf: ELFFile) -> Iterator[tuple[str, range]]:
+    """Yield the name and the addresses of each function."""
+    for table in elf.iter_sections():
+        for symbol in table.iter_symbols() if isinstance(table, SymbolTableSection) else ():
+            if symbol["st_info"]["type"] == "STT_FUNC":
+                yield symbol.name, range(symbol["st_value"], symbol["st_value"] + symbol["st_size"])

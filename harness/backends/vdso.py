@@ -21,15 +21,20 @@ import os
 import struct
 from collections.abc import Mapping
 from functools import cache
+from io import BytesIO
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from harness.backends import elf
+from elftools.elf.constants import SH_FLAGS
+from elftools.elf.elffile import ELFFile
+
+from harness.backends.elf import functions_in
 from harness.backends.processors import PAGE_BYTES, PROCESSOR, why_unknown
 
 AT_SYSINFO_EHDR = 33
 """The entry of the auxiliary vector with the address of the vDSO (getauxval(3))."""
 CODE_ALIGNMENT = 16
+HEADER_BYTES = 64
 
 
 class Unsupported(OSError):
@@ -37,10 +42,10 @@ class Unsupported(OSError):
 
 
 class Image(NamedTuple):
-    """The kernel's vDSO.  `functions` has each by its name without the prefix, such as "time"."""
+    """The kernel's vDSO.  `functions` has the place of each by its name without the prefix, such as "time"."""
 
     header: bytes
-    functions: dict[str, elf.Function]
+    functions: dict[str, range]
     unused: range
 
 
@@ -72,24 +77,24 @@ def kernel_image() -> Image:
     start = address_in("self")
     if start is None:
         raise Unsupported("this kernel gives programs no vDSO")
+    maps = Path("/proc/self/maps").read_text().splitlines()
+    end = next(int(line.split()[0].partition("-")[2], 16) for line in maps if line.startswith(f"{start:x}-"))
     with Path("/proc/self/mem").open("rb", buffering=0) as memory:
-        size = elf.file_size(os.pread(memory.fileno(), elf.HEADER.size, start))
-        return parse(os.pread(memory.fileno(), size, start))
+        return parse(os.pread(memory.fileno(), end - start, start))
 
 
 def parse(content: bytes) -> Image:
     """Read the file of a vDSO.  It is mapped as it is, so a place in the file is also a place in memory."""
-    functions = {}
-    for function in elf.functions(content):
-        name = function.name.decode()
-        if name.startswith(PROCESSOR.vdso_prefix):
-            functions[name.removeprefix(PROCESSOR.vdso_prefix)] = function
+    elf = ELFFile(BytesIO(content))
+    prefix = PROCESSOR.vdso_prefix
+    functions = {name.removeprefix(prefix): place for name, place in functions_in(elf) if name.startswith(prefix)}
     if not functions:
         raise Unsupported("this kernel's vDSO has no table of symbols")
     # Only a debugger reads what follows the loaded sections.
-    loaded_end = max(section.start + section.size for section in elf.sections(content) if section.flags & elf.SHF_ALLOC)
+    loaded = (section for section in elf.iter_sections() if section["sh_flags"] & SH_FLAGS.SHF_ALLOC)
+    loaded_end = max(section["sh_offset"] + section["sh_size"] for section in loaded)
     mapped_end = len(content) + -len(content) % PAGE_BYTES
-    return Image(content[: elf.HEADER.size], functions, range(loaded_end, mapped_end))
+    return Image(content[:HEADER_BYTES], functions, range(loaded_end, mapped_end))
 
 
 def make_patch(image: Image, data: bytes, functions: Mapping[str, bytes]) -> Patch:
@@ -104,8 +109,8 @@ def make_patch(image: Image, data: bytes, functions: Mapping[str, bytes]) -> Pat
     jumps = {}
     entry = code_at + len(data)
     for name, function in functions.items():
-        if original := image.functions.get(name):
-            jumps[original.address] = PROCESSOR.jump(entry - original.address, original.size)
+        if (original := image.functions.get(name)) is not None:
+            jumps[original.start] = PROCESSOR.jump(entry - original.start, len(original))
         entry += len(function)
     return Patch(code_at, code, jumps)
 
@@ -124,7 +129,7 @@ class Vdso:
             if start is None:
                 raise _replaced()
             self._start = start
-            if self.read(0, elf.HEADER.size) != kernel_image().header:
+            if self.read(0, HEADER_BYTES) != kernel_image().header:
                 raise Unsupported(f"process {pid} has another vDSO, as a 32-bit program has")
         except OSError:
             self._memory.close()

@@ -12,7 +12,6 @@ from __future__ import annotations
 import json
 import os
 import shlex
-from codecs import BOM_UTF8
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -331,7 +330,6 @@ def _new_table(directory: Path) -> bytes:
 
 
 def _table_in(content: bytes, path: Path) -> _Table | None:
-    content = content.removeprefix(BOM_UTF8)
     return decode(content, _Pyproject, msgspec.toml.decode, source=str(path), kind="TOML").tool.knhk
 
 

@@ -35,7 +35,7 @@ def ignore(directory: Path, name: Path, patterns: Sequence[str]) -> None:
     try:
         before = read_bytes(path)
     except BadInput as error:
-        say(f"left  {path}: it {error.problem}, and add {', '.join(patterns)}")
+        say(f"left  {path}: {error.problem}, and add {', '.join(patterns)}")
         return
     named = {line.strip().strip(b"/") for line in before.splitlines()}
     if missing := [pattern for pattern in patterns if os.fsencode(pattern.strip("/")) not in named]:

@@ -14,7 +14,7 @@ from harness.cli.ci.jobs import GITLAB_PIPELINE, JobFile, additions_for, job_fil
 from harness.cli.ci.needs import Needs, keys_of, needs_of, repository_root
 from harness.cli.ci.packages import WHEEL_FOLDER, HarnessSource, harness_source, has_own_environment
 from harness.pack.ignored import DockerIgnores
-from harness.plan.reading import read_bytes
+from harness.plan.reading import read_text
 from harness.project import Project
 from harness.subjects.compose.config import read_config
 from harness.support.errors import BadInput
@@ -89,7 +89,7 @@ def _build_contexts(project: Project) -> list[DockerIgnores]:
 def _write_or_extend(root: Path, file: JobFile, needs: Needs) -> bool:
     """Return whether the job is new."""
     path = root / file.path
-    text = read_bytes(path).decode(errors="surrogateescape") if path.is_file() else ""
+    text = read_text(path) if path.is_file() else ""
     additions = list(additions_for(text, needs))
     if not additions:
         return init_files.create(root, file.path, file.text.encode())
@@ -103,7 +103,7 @@ def _include_in_pipeline(root: Path, file: JobFile) -> list[str]:
     pipeline, name = root / GITLAB_PIPELINE, file.path.as_posix()
     if not os.path.lexists(pipeline):
         init_files.create(root, GITLAB_PIPELINE, f"include:\n  - local: {name}\n".encode())
-    elif name.encode() not in read_bytes(pipeline):
+    elif name not in read_text(pipeline):
         return [f"add `- local: {name}` below `include:` in {GITLAB_PIPELINE}"]
     return []
 

@@ -9,12 +9,12 @@ import msgspec
 
 from checkers.words import counted
 from harness.cli.commands import report
+from harness.cli.junit_option import write_junit
 from harness.nightly.joined_night import joined_night
 from harness.nightly.night_words import NIGHT_WORDS, night_lines
 from harness.nightly.record import Night
 from harness.nightly.stored_nights import add_night, new_store, read_nights
 from harness.outcome.conclusion import conclude
-from harness.outcome.junit import write_junit
 from harness.outcome.words import accepted_lines, claim_lines, reason_lines, result_line
 from harness.report.join import JOINED, Stores, copy_stores, empty_joined_store, find_stores, joined_record, moved_into
 from harness.report.stored import run_directories

@@ -14,13 +14,13 @@ import msgspec
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time, obstacle_here, obstacle_unless_named
 from harness.cli.commands import report
+from harness.cli.junit_option import write_junit
 from harness.cli.one_run import pack_lines
 from harness.explain.campaign_words import campaign_lines
 from harness.fit.fit import RunTarget
 from harness.fit.runnable.improvements import Improvement, find_improvements
 from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.outcome.conclusion import conclude
-from harness.outcome.junit import write_junit
 from harness.outcome.ledger import ExpectedClaim, Ledger
 from harness.outcome.needed_claims import give_up_lines
 from harness.outcome.testable import claims_of_named_campaigns, claims_to_test

@@ -11,7 +11,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
-from xml.etree import ElementTree
+
+from junitparser import Attr, Error, Failure, JUnitXml, Skipped, TestCase, TestSuite
 
 from harness.outcome.conclusion import Reason, conclude
 from harness.outcome.ledger import CampaignTally, ClaimEvidence, Ledger
@@ -20,18 +21,19 @@ from harness.support.errors import BadInput
 from harness.support.output import plain
 
 
-def write_junit(path: Path | None, ledger: Ledger, *, subject: str, seconds: float) -> None:
-    """Write the file, or do nothing if `path` is None.  `seconds` is the duration of the search.  Raises BadInput."""
-    if path is None:
-        return
-    document = ElementTree.Element("testsuites")
-    document.append(_build_suite(ledger, subject, seconds))
-    ElementTree.indent(document)
+def write_junit(path: Path, ledger: Ledger, *, subject: str, seconds: float) -> None:
+    """Write the file.  `seconds` is the duration of the search.  Raises BadInput."""
+    document = JUnitXml()
+    document.add_testsuite(_build_suite(ledger, subject, seconds))
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(ElementTree.tostring(document, encoding="utf-8", xml_declaration=True))
+        document.write(str(path), pretty=True)
     except OSError as error:
         raise BadInput("--junit", str(path), f"cannot be written: {error.strerror}") from None
+
+
+class _Case(TestCase):
+    status = Attr()
 
 
 class _Failure(NamedTuple):
@@ -47,16 +49,16 @@ def _failure_in(name: str, ledger: Ledger) -> _Failure:
     return _Failure(first.sentence if first is not None else "", ledger.explanations.get(name, ()))
 
 
-def _build_suite(ledger: Ledger, subject: str, seconds: float) -> ElementTree.Element:
+def _build_suite(ledger: Ledger, subject: str, seconds: float) -> TestSuite:
     conclusion = conclude(ledger)
     reasons = conclusion.reasons
-    suite = ElementTree.Element("testsuite", name=plain(subject), time=f"{seconds:.3f}")
+    suite = TestSuite(plain(subject))
     for row in conclusion.claims:
         own_reasons = [reason for reason in reasons if reason.topic == "claim" and reason.name == row.name]
         failure = _failure_in(ledger.evidence.get(row.name, ClaimEvidence()).broken_in, ledger)
         skipped = "" if row.state == "held" else f"{row.state}: {row.evidence}"
         case = _add_case(suite, f"{subject}.claims", row.name, own_reasons, failure, skipped=skipped)
-        case.set("status", plain(f"{row.state}: {row.evidence}"))
+        case.status = plain(f"{row.state}: {row.evidence}")
     for name, campaign in ledger.campaigns.items():
         own_reasons = [reason for reason in reasons if reason.name == name and reason.topic not in ("claim", "check")]
         failure = _failure_in(name, ledger)
@@ -67,9 +69,7 @@ def _build_suite(ledger: Ledger, subject: str, seconds: float) -> ElementTree.El
     for file, accepted in ledger.accepted.items():
         _add_case(suite, f"{subject}.accepted", file, [], _Failure(), skipped=describe_accepted(file, accepted))
     _add_case(suite, subject, "the search", [reason for reason in reasons if not reason.name], _Failure())
-    suite.set("tests", str(len(suite)))
-    for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
-        suite.set(attribute, str(len(suite.findall(f"*/{tag}"))))
+    suite.time = round(seconds, 3)
     return suite
 
 
@@ -80,16 +80,18 @@ def _why_campaign_is_skipped(campaign: CampaignTally) -> str:
 
 
 def _add_case(
-    suite: ElementTree.Element, group: str, name: str, reasons: list[Reason], failure: _Failure, *, skipped: str = ""
-) -> ElementTree.Element:
+    suite: TestSuite, group: str, name: str, reasons: list[Reason], failure: _Failure, *, skipped: str = ""
+) -> _Case:
     """Add a test case.  It fails if there are `reasons`, and is otherwise skipped if `skipped` has a message."""
-    case = ElementTree.SubElement(suite, "testcase", classname=plain(group), name=plain(name))
+    case = _Case(plain(name), plain(group))
     if reasons:
-        tag = "failure" if any(reason.result == "failed" for reason in reasons) else "error"
+        kind = Failure if any(reason.result == "failed" for reason in reasons) else Error
         lines = [reason.words for reason in reasons]
-        message = f"{lines[0]}. {failure.sentence}" if failure.sentence else lines[0]
+        result = kind(plain(f"{lines[0]}. {failure.sentence}" if failure.sentence else lines[0]))
         lines += filter(None, [failure.sentence, *failure.schedule])
-        ElementTree.SubElement(case, tag, message=plain(message)).text = "\n".join(map(plain, lines))
+        result.text = "\n".join(map(plain, lines))
+        case.result = [result]
     elif skipped:
-        ElementTree.SubElement(case, "skipped", message=plain(skipped))
+        case.result = [Skipped(plain(skipped))]
+    suite.add_testcase(case)
     return case

@@ -3,10 +3,8 @@
 Ignored files are often private, so `privacy` keeps them out of a packed folder unless the user names them.  `knhk init`
 also uses the rules of Docker, when it writes a CI job.
 
-The two syntaxes differ.  For Git, a pattern without a slash matches at any depth, each directory may have its own file,
-and nothing below an ignored directory can be included again.  For Docker, each pattern is relative to the build
-context, and `!` can include any file again.  `gitignore` reads the files of Git, and the Docker SDK matches the
-patterns of Docker.
+Git answers for its own files.  For Docker, each pattern is relative to the build context, and `!` can include any file
+again.  The Docker SDK matches these patterns.
 
 Unlike Git, this module also obeys a .gitignore in a project without a repository, and for a file that was added with
 `git add --force`.
@@ -14,85 +12,94 @@ Unlike Git, this module also obeys a .gitignore in a project without a repositor
 
 from __future__ import annotations
 
+import os
 import posixpath
+import subprocess
 from pathlib import Path, PurePosixPath
-from typing import NamedTuple
+from tempfile import TemporaryDirectory
 
-from harness.pack.gitignore import Rule, exclude_files, parse_rules
-from harness.support.texts import decode_text
+from harness.plan.reading import read_text
+from harness.support.errors import BadInput
 
-
-class _IgnoreFile(NamedTuple):
-    path: Path
-    base: Path
-    """The directory to which the rules are relative."""
-    rules: list[Rule]
+GIT_TIMEOUT_S = 30
 
 
 class GitIgnores:
-    """Tells which paths Git ignores, and caches the answers.
+    """Tells which paths Git ignores.  It asks once for all entries of a directory.
 
     `root` is the root of the project.  The ignore files above it apply only if they are in the same repository.
     """
 
     def __init__(self, root: Path) -> None:
         self._root = root
-        self._ignore_files: dict[tuple[Path, Path], list[_IgnoreFile]] = {}
-        self._answers: dict[tuple[Path, Path], Path | None] = {}
+        self._answers: dict[tuple[Path, Path], dict[str, Path]] = {}
 
     def ignored_by(self, path: Path) -> Path | None:
-        """Return the file with the rule that ignores this file or directory, or None.  Raises OSError."""
+        """Return the file with the rule that ignores this file or directory, or None.  Raises OSError and BadInput."""
         start = self._root if path.is_relative_to(self._root) else path.parent
-        repositories = (directory for directory in (start, *start.parents) if (directory / ".git").exists())
-        return self._ignored_by(path, top=next(repositories, start))
-
-    def _ignored_by(self, path: Path, top: Path) -> Path | None:
-        """Like `ignored_by`, with the ignore files from the directory `top` downwards."""
-        if path == top:
-            return None
-        if (path, top) not in self._answers:
-            self._answers[path, top] = self._ignored_by(path.parent, top) or self._directly_ignored_by(path, top)
-        return self._answers[path, top]
-
-    def _directly_ignored_by(self, path: Path, top: Path) -> Path | None:
-        """Return the file that ignores the path itself, whatever holds for its parents.
-
-        The last matching rule decides, in the nearest file that has such a rule.
-        """
-        is_directory = path.is_dir()
-        for ignore_file in reversed(self._ignore_files_for(path.parent, top)):
-            relative_path = path.relative_to(ignore_file.base).as_posix()
-            for rule in reversed(ignore_file.rules):
-                if rule.matches(relative_path, is_directory=is_directory):
-                    return None if rule.is_negated else ignore_file.path
+        top = next(filter(_is_repository, (start, *start.parents)), start)
+        trees = [top]  # a submodule has its own rules, and those of the outer repository count, too
+        directory = top
+        for name in path.relative_to(top).parts:
+            if directory != top and directory.is_symlink():  # Git looks behind no link; the caller asks for its target
+                break
+            if directory != top and _is_repository(directory):
+                trees.append(directory)
+            for tree in trees:
+                if (tree, directory) not in self._answers:
+                    self._answers[tree, directory] = _ignored_entries(tree, directory)
+                if name in self._answers[tree, directory]:
+                    return self._answers[tree, directory][name]
+            directory /= name
         return None
 
-    def _ignore_files_for(self, directory: Path, top: Path) -> list[_IgnoreFile]:
-        """Return the ignore files that apply in `directory`, from the lowest precedence to the highest."""
-        if (directory, top) not in self._ignore_files:
-            inherited = [] if directory == top else self._ignore_files_for(directory.parent, top)
-            paths = filter(Path.is_file, [*exclude_files(directory), directory / ".gitignore"])
-            own = [_IgnoreFile(path, directory, parse_rules(_read_ignore_file(path))) for path in paths]
-            self._ignore_files[directory, top] = [*inherited, *own]
-        return self._ignore_files[directory, top]
+
+def _is_repository(directory: Path) -> bool:
+    return (directory / ".git").exists()
 
 
-def _read_ignore_file(file: Path) -> str:
-    """Return the text of an ignore file, even if it is in the UTF-16 that PowerShell writes.
+def _ignored_entries(tree: Path, directory: Path) -> dict[str, Path]:
+    """Return the ignore file for each ignored name in a directory of the work tree `tree`."""
+    levels = [level for level in (directory, *directory.parents) if level.is_relative_to(tree)]
+    # Git takes no notice of a file in UTF-16, although its author means to ignore something.  `read_text` refuses it.
+    rules = [read_text(level / ".gitignore") for level in levels if (level / ".gitignore").is_file()]
+    if not directory.is_dir() or not (rules or _is_repository(tree)):
+        return {}
+    paths = b"".join(b"./%b\0" % os.fsencode(entry.relative_to(tree)) for entry in directory.iterdir())
+    with TemporaryDirectory() as empty:
+        repository = tree / ".git" if _is_repository(tree) else Path(empty)
+        if not _is_repository(tree):
+            _git(tree, "init", "--quiet", "--bare", empty)
+        options = (f"--git-dir={repository}", f"--work-tree={tree}")
+        fields = _git(tree, *options, "check-ignore", "--no-index", "--verbose", "--stdin", "-z", input=paths).split(
+            "\0"
+        )
+    matches = zip(fields[0::4], fields[2::4], fields[3::4], strict=False)
+    return {Path(path).name: tree / file for file, pattern, path in matches if not pattern.startswith("!")}
 
-    Git and Docker cannot read UTF-16, but the author still meant to ignore these files.
-    """
-    return decode_text(file.read_bytes()).text.removeprefix("\ufeff")
+
+def _git(tree: Path, *arguments: str, input: bytes = b"") -> str:
+    """Return the output of Git.  Raises BadInput."""
+    problem = "only Git can tell which files it ignores here"
+    try:
+        done = subprocess.run(["git", *arguments], cwd=tree, input=input, capture_output=True, timeout=GIT_TIMEOUT_S)
+    except FileNotFoundError:
+        raise BadInput(str(tree), "", f"{problem}; install git") from None
+    except subprocess.TimeoutExpired:
+        raise BadInput(str(tree), "", f"{problem}, and it did not answer in {GIT_TIMEOUT_S} s") from None
+    if done.returncode not in (0, 1):  # 1 means that nothing is ignored
+        raise BadInput(str(tree), "", f"{problem}, and it says: {' '.join(os.fsdecode(done.stderr).split())}")
+    return os.fsdecode(done.stdout)
 
 
 class DockerIgnores:
-    """The .dockerignore rules of one image build.  `file` is None if there are none.  Raises OSError."""
+    """The .dockerignore rules of one image build.  `file` is None if there are none.  Raises BadInput."""
 
     def __init__(self, context: Path, dockerfile: Path) -> None:
         self.context = context
         candidates = (dockerfile.with_name(f"{dockerfile.name}.dockerignore"), context / ".dockerignore")
         self.file = next(filter(Path.is_file, candidates), None)
-        lines = _read_ignore_file(self.file).splitlines() if self.file else []
+        lines = read_text(self.file).splitlines() if self.file else []
         self._patterns = [line.strip() for line in lines if line.strip() and not line.startswith("#")]
 
     def ignores(self, path: Path) -> bool:

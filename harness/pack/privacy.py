@@ -26,7 +26,7 @@ class Withheld(NamedTuple):
 
 
 class Privacy:
-    """The filter for the files of one packed folder.  Each method raises OSError."""
+    """The filter for the files of one packed folder.  Each method raises OSError and BadInput."""
 
     def __init__(self, root: Path, included: Sequence[Path], is_in_project: Callable[[Path], bool]) -> None:
         self._git = GitIgnores(root)

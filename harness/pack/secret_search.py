@@ -73,7 +73,7 @@ def _is_hinted_random_value(setting: Setting) -> bool:
 def secrets_in(text: str, file: str) -> Iterator[Found]:
     """Yield the secrets in the text of a file.  The suffix of its name selects the syntax."""
     name, suffix = PurePath(file).name, PurePath(file).suffix.lower()
-    content = text.removeprefix("\ufeff").strip()
+    content = text.strip()
     is_one_value = "\n" not in content and not re.search(r"[=:] |=[^=]|^[{\[]", content)
     if is_one_value and (
         is_secret_name(name.rsplit(".", 1)[0]) or _is_hinted_random_value(Setting((name,), content, 1))

@@ -48,7 +48,6 @@ def settings_in(text: str, file: str) -> tuple[Setting, ...]:
     import yaml
 
     suffix = PurePath(file).suffix.lower()
-    text = text.removeprefix("\ufeff")
     with suppress(SyntaxError, ValueError, RecursionError, yaml.YAMLError), warnings.catch_warnings(action="ignore"):
         if suffix == ".py":
             return tuple(_of_python(ast.parse(text), (), text.encode(errors="replace").splitlines()))

@@ -6,7 +6,6 @@ import os
 import pickle
 import re
 import sys
-from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Callable, Iterator
 from functools import cache, lru_cache
 from pathlib import Path
@@ -32,7 +31,12 @@ _DEEP_KEY = re.compile(rb"""(?:\.[ \t]*+(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*
 
 
 def read_bytes(path: Path, *, bytes_max: int | None = None) -> bytes:
-    """Return the content of a file, without a byte order mark.  Raises BadInput.
+    """Return what `read_text` does, in UTF-8."""
+    return read_text(path, bytes_max=bytes_max).encode()
+
+
+def read_text(path: Path, *, bytes_max: int | None = None) -> str:
+    """Return the text of a file in UTF-8, without a byte order mark.  Raises BadInput.
 
     By default, a file *.json may have JSON_BYTES_MAX, and any other TOML_BYTES_MAX.
     """
@@ -45,8 +49,11 @@ def read_bytes(path: Path, *, bytes_max: int | None = None) -> bytes:
             while chunk := stream.read(_CHUNK_BYTES):  # a pipe or a device has no size
                 data += chunk
                 require(len(data) <= limit, str(path), "", too_large)
-        require(not data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)), str(path), "", "is UTF-16; save it as UTF-8")
-        return bytes(data).removeprefix(BOM_UTF8)
+        return data.decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        problem = f"byte {error.object[error.start]:#x} is not UTF-8; save the file as UTF-8"
+        raise BadInput(str(path), f"line {line}", problem) from None
     except OSError as error:
         raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
     except MemoryError:

@@ -22,9 +22,6 @@ _ADVICE = {
 
 def syntax_error(source: str, text: bytes, error: Exception) -> BadInput:
     """Return the error for a `text` that the parser has refused with `error`."""
-    if isinstance(error, UnicodeDecodeError):
-        line = text.count(b"\n", 0, error.start) + 1
-        return BadInput(source, f"line {line}", f"is not TOML: byte {text[error.start]:#x} is not UTF-8; save as UTF-8")
     found = _POSITION.search(message := str(error))
     if found is None:
         return BadInput(source, "", f"is not TOML: {message}")

@@ -19,7 +19,7 @@ SUMMARY = "summary.md"
 # The reports of all releases must match these.
 _PAGE = re.compile(
     rb'<!doctype html>\s+<html lang="en"><head><meta charset="utf-8"/><meta http-equiv="Content-Security-Policy" '
-    rb'content="default-src &#x27;none&#x27;; img-src data:;'
+    rb'content="default-src &#\w+;none&#\w+;; img-src data:;'
 )
 _SUMMARY = re.compile(
     rb"## (\S+ Night(ly run)? of [\d-]+: )?([Nn]o|\d+ distinct) failures? in \d+ runs?(\r?\n|, (and|but) )"
@@ -33,7 +33,7 @@ class _Run(msgspec.Struct):
 
 
 class _Overview(msgspec.Struct):
-    """The fields that report.json has in all releases."""
+    """The fields that each report.json has."""
 
     failures: msgspec.Raw
     campaigns: msgspec.Raw

@@ -6,9 +6,11 @@ import json
 from base64 import b64encode
 from collections.abc import Iterable, Sequence
 from hashlib import sha256
-from html import escape
 from importlib.resources import files
 from typing import Any
+
+from markupsafe import Markup as Markup
+from markupsafe import escape
 
 from checkers.verdict import Validity
 from harness.support.output import plain
@@ -17,19 +19,13 @@ SIGNS = {"valid": "✓", "invalid": "✗", "unknown": "?"}
 EMPTY = ("br", "circle", "input", "line", "link", "meta", "path", "rect")
 
 
-class Markup(str):
-    """Text that is already HTML, so `tag` does not escape it."""
-
-    __slots__ = ()
-
-
 def tag(name: str, /, *children: str | None, **attributes: Any) -> Markup:
     """An element of HTML or SVG.  `class_` stands for the attribute `class`, and `stroke_width` for `stroke-width`.
 
     None is left out, as a child and as the value of an attribute.
     """
     said = "".join(
-        f' {key.rstrip("_").replace("_", "-")}="{_escaped(str(value))}"'
+        f' {key.rstrip("_").replace("_", "-")}="{escape(plain(str(value)))}"'
         for key, value in attributes.items()
         if value is not None
     )
@@ -40,11 +36,7 @@ def tag(name: str, /, *children: str | None, **attributes: Any) -> Markup:
 
 def joined(*children: str | None) -> Markup:
     """The children as one text.  Those that are no Markup are escaped, and None is left out."""
-    return Markup("".join(one if isinstance(one, Markup) else _escaped(one) for one in children if one is not None))
-
-
-def _escaped(text: str) -> str:
-    return escape(plain(text))
+    return Markup().join(one if isinstance(one, Markup) else plain(one) for one in children if one is not None)
 
 
 def validity(name: Validity) -> Markup:
@@ -58,7 +50,7 @@ def command(text: str) -> Markup:
 
 
 def lines(texts: Iterable[str]) -> Markup:
-    return tag("pre", Markup("\n".join(joined(one) for one in texts)))
+    return tag("pre", Markup("\n").join(map(joined, texts)))
 
 
 def table(heads: Sequence[str], rows: Iterable[Sequence[str]], *, numbers: int = 0) -> Markup:
@@ -90,7 +82,8 @@ def page(title: str, *body: str | None, scripts: tuple[str, ...] = (), styles: t
         tag("style", Markup("\n".join(asset(name) for name in ("style.css", *styles)))),
     )
     end = [tag("script", Markup(one)) for one in code]
-    return "<!doctype html>\n" + tag("html", head, tag("body", *body, *end), lang="en") + "\n"
+    document = tag("html", head, tag("body", *body, *end), lang="en")
+    return f"<!doctype html>\n{document}\n"
 
 
 def asset(name: str) -> str:

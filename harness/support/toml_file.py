@@ -7,7 +7,6 @@ source is a TomlFile, BadInput asks it for the line.  So no check deals with lin
 from __future__ import annotations
 
 import re
-from codecs import BOM_UTF8
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -53,7 +52,7 @@ class TomlFile(str):
         from harness.support.toml_outline import Outline  # only errors need it
 
         content = self.content if isinstance(self.content, bytes) else _read_again(self.content)
-        return Outline(content.removeprefix(BOM_UTF8).decode(errors="replace"))
+        return Outline(content.decode("utf-8-sig", errors="replace"))
 
 
 def _read_again(path: Path) -> bytes:

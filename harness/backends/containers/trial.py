@@ -17,10 +17,9 @@ from harness.backends.containers.container import Container
 from harness.backends.containers.holders import joining_options, make_holder
 from harness.backends.containers.tools import SLEEP, namespace_of, tool_options
 from harness.backends.dns import settings
-from harness.backends.dns.messages import read_query
 from harness.backends.dns.resolver import Resolver
 from harness.backends.dns.settings import RESOLVER
-from harness.backends.dns.zone import answer, zone_of
+from harness.backends.dns.zone import zone_of
 from harness.backends.docker.engine import TIMEOUT_S, connect, engine_errors
 from harness.backends.docker.workshop import Workshop
 from harness.support.errors import HostError
@@ -69,10 +68,9 @@ def _dial_by_name(workshop: Workshop, stack: ExitStack) -> None:
 
 
 def _reply(asker: int, message: bytes, now: int, *, over_tcp: bool) -> tuple[bytes | None, int]:
-    query = read_query(message)
-    if query is None:
-        return None, 0
-    return answer(query, zone_of([SERVER], [SERVER_IP]), over_tcp=over_tcp), 0
+    from harness.backends.dns.messages import answer_to
+
+    return answer_to(message, zone_of([SERVER], [SERVER_IP]), lambda _: 0, over_tcp=over_tcp), 0
 
 
 def _connect(client_network: int, server_network: int) -> None:

@@ -11,8 +11,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Protocol, cast
 
-from harness.backends.dns.messages import UDP_BYTES_MAX
 from harness.backends.dns.session import DELAYED_MAX, SESSIONS_MAX, UNSENT_BYTES_MAX, Session
+from harness.backends.dns.settings import UDP_BYTES_MAX
 
 
 class Reply(Protocol):

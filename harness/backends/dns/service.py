@@ -28,8 +28,8 @@ from faults.kinds.kind import BaseFault
 from faults.kinds.new_address import NewAddress
 from faults.switch import interface
 from harness.backends.adapter_calls import idle_nodes
-from harness.backends.dns.messages import NO_SUCH_NAME, SERVER_FAILURE, read_query
-from harness.backends.dns.zone import Zone, answer, zone_of
+from harness.backends.dns.settings import NO_SUCH_NAME, SERVER_FAILURE
+from harness.backends.dns.zone import Zone, zone_of
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import Plan
 from harness.subjects.adapter.adapter import Host
@@ -155,11 +155,17 @@ class NameService:
 
     def reply(self, asker: int, message: bytes, now: int, *, over_tcp: bool) -> tuple[bytes | None, int]:
         """Return the answer to a message of DNS, if it gets one, and its delay."""
-        query = read_query(message)
-        if query is None:
-            return None, 0
-        fate = Fate() if query.error else self.look_up(asker, query.name, now)
-        return answer(query, self.zone, fate.code, over_tcp=over_tcp), fate.delay_ns
+        from harness.backends.dns.messages import answer_to
+
+        fate = Fate()
+
+        def look_up(name: str) -> int:
+            nonlocal fate
+            fate = self.look_up(asker, name, now)
+            return fate.code
+
+        answer = answer_to(message, self.zone, look_up, over_tcp=over_tcp)
+        return answer, fate.delay_ns
 
     def movable(self, nodes: Iterable[int]) -> list[int]:
         return [node for node in nodes if not self._why_kept(node)]

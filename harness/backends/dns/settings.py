@@ -7,6 +7,9 @@ from pathlib import Path
 
 RESOLVER, PORT = "127.0.0.11", 53
 """Where programs expect the resolver of a Docker network."""
+UDP_BYTES_MAX = 4096
+SERVER_FAILURE, NO_SUCH_NAME = 2, 3
+"""Codes of an answer (RFC 1035)."""
 RESOLV_CONF = Path("/etc/resolv.conf")
 RESOLV_CONF_TEXT = f"nameserver {RESOLVER}\n"
 NSSWITCH_CONF = Path("/etc/nsswitch.conf")

@@ -7,21 +7,9 @@ all dead still resolves, as a machine's name would.
 from __future__ import annotations
 
 import random
-import socket
 from collections.abc import Callable, Mapping, Sequence
 from ipaddress import IPv4Address
 from typing import NamedTuple
-
-from harness.backends.dns.messages import (
-    NO_SUCH_NAME,
-    TYPE_A,
-    TYPE_ANY,
-    TYPE_PTR,
-    Query,
-    Record,
-    encoded_name,
-    write_answer,
-)
 
 TTL_S = 600
 
@@ -53,27 +41,8 @@ class Zone(NamedTuple):
                 return hostname
         return None
 
-    def records(self, name: str, type: int) -> list[Record] | None:
-        """Return None if there is no such name."""
-        if addresses := self.addresses(name):
-            records = [Record(TYPE_A, self.ttl_s, socket.inet_aton(ip)) for ip in addresses]
-        elif hostname := self.hostname_at(name):
-            records = [Record(TYPE_PTR, self.ttl_s, encoded_name(hostname))]
-        else:
-            return None
-        return [record for record in records if type in (record.type, TYPE_ANY)]
-
 
 def zone_of(hostnames: Sequence[str], interfaces: Sequence[str]) -> Zone:
     """Return the zone of nodes that have one name each, and one address such as "10.77.0.1/24"."""
     names = {name.lower(): [number] for number, name in enumerate(hostnames)}
     return Zone(names, [[own.partition("/")[0]] for own in interfaces], hostnames, runs=lambda number: True)
-
-
-def answer(query: Query, zone: Zone, code: int = 0, *, over_tcp: bool = False) -> bytes:
-    """Return the answer, or the error with this `code`."""
-    code = query.error or code
-    records = [] if code else zone.records(query.name, query.type)
-    if records is None:
-        code, records = NO_SUCH_NAME, []
-    return write_answer(query, code, records, over_tcp=over_tcp)

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from harness.cli.ci.needs import Needs, needs_of, repository_root
-from harness.plan.reading import read_bytes
+from harness.plan.reading import read_text
 from harness.project import Project
 from harness.support.errors import BadInput
 from harness.support.places import HARNESS
@@ -124,13 +124,13 @@ def _filled_in(template: str, parts: dict[str, str], values: dict[str, str]) -> 
 
 
 def _template(name: str) -> str:
-    return read_bytes(TEMPLATES / name).decode()
+    return read_text(TEMPLATES / name)
 
 
 def _text_of(file: Path) -> str:
     """Return "" for a file that is missing or no text."""
-    with suppress(BadInput, UnicodeDecodeError):
-        return read_bytes(file).decode()
+    with suppress(BadInput):
+        return read_text(file)
     return ""
 
 

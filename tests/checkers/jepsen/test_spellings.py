@@ -8,8 +8,11 @@ from random import Random
 import pytest
 
 import knhk
+from checkers.history import HistoryError
 from checkers.jepsen import edn
 from checkers.jepsen.fields import time_of
+from checkers.jepsen.formats import Reading
+from checkers.jepsen.streams import stream
 from checkers.transactions.models import models_named
 from harness.dev.bench.linearizable import with_timeouts
 from harness.dev.bench.transaction_histories import simulate
@@ -221,3 +224,10 @@ def test_dates_are_as_far_apart_as_in_pythons_calendar():
     first = datetime(1999, 1, 1, tzinfo=UTC)
     for days in range(0, 45_000, 13):
         assert time_of(first + timedelta(days)) - time_of(first) == days * 86_400 * 10**9
+
+
+def test_a_byte_order_mark_is_ignored_and_utf_16_is_named():
+    text = "{:process 0, :type :invoke, :f :read, :value nil}\n"
+    assert list(stream([text.encode("utf-8-sig")], Reading())) == list(stream([text.encode()], Reading())) != []
+    with pytest.raises(HistoryError, match="save the file as UTF-8"):
+        list(stream([text.encode("utf-16")], Reading()))

@@ -12,8 +12,8 @@ from harness.backends.containers.compose.definitions import hostname_of, restart
 from harness.backends.containers.compose.names import addresses, names
 from harness.backends.containers.compose.storage import Storage
 from harness.backends.containers.process import NodeContainers
-from harness.backends.dns.messages import TYPE_A, TYPE_PTR, read_query
-from harness.backends.dns.zone import Zone, answer
+from harness.backends.dns.messages import answer_to
+from harness.backends.dns.zone import Zone
 from harness.backends.local import restarting
 from harness.subjects.compose.project import ComposeProject, Container
 from harness.subjects.compose.refusals import check_services
@@ -65,12 +65,15 @@ def test_links_and_networks_give_names():
     assert (found["shop-db-2"], found["app"]) == ([1], [2])
 
 
+TYPE_A, TYPE_PTR = 1, 12
+
+
 def ask(name, type, *, running=(0, 1)):
     """Return the answer's code, and the data of its records."""
     zone = Zone({"db": [0, 1]}, [["10.0.0.1"], ["10.0.0.2"]], ["one", "two"], running.__contains__)
     labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
     query = struct.pack("!6H", 7, 0x100, 1, 0, 0, 0) + labels + struct.pack("!BHH", 0, type, 1)
-    message = answer(read_query(query), zone)
+    message = answer_to(query, zone, lambda _: 0, over_tcp=False)
     records, rest = [], message[len(query) :]
     while rest:
         end = 12 + int.from_bytes(rest[10:12], "big")

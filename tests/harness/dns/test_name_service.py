@@ -8,8 +8,8 @@ from faults.kinds.dns import Dns, DnsSpec
 from faults.kinds.kind import FaultError
 from faults.kinds.new_address import NewAddressSpec
 from faults.schedule import SECOND, compile_faults
-from harness.backends.dns.messages import SERVER_FAILURE
 from harness.backends.dns.service import START_NS, Fate, NameService
+from harness.backends.dns.settings import SERVER_FAILURE
 from harness.backends.dns.zone import zone_of
 from harness.subjects.adapter.addresses import MemoryBook, for_clients, for_set_up, with_present_address
 from harness.subjects.adapter.cluster import cluster_of

@@ -4,12 +4,10 @@ import socket
 import time
 
 import pytest
+from dns import edns, flags, message, opcode, query, rcode
 
 from faults.kinds.dns import Dns
 from harness.backends.dns import resolver, session
-
-pytest.importorskip("dns")
-from dns import edns, flags, message, opcode, query, rcode
 
 HOST, TIMEOUT_S = "127.0.0.1", 10
 each_transport = pytest.mark.parametrize("transport", ["udp", "tcp"])

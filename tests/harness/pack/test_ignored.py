@@ -1,7 +1,6 @@
 """Ignored files stay in the project.  Git itself says which files it ignores."""
 
 import os
-import random
 import shutil
 import subprocess
 from pathlib import Path
@@ -11,6 +10,7 @@ import pytest
 from harness.pack.build_context import Build
 from harness.pack.ignored import GitIgnores
 from harness.pack.privacy import Privacy
+from harness.support.errors import BadInput
 
 
 def write(root, files):
@@ -68,40 +68,7 @@ def test_the_same_files_are_ignored_as_in_git(tmp_path, checkout):
     assert "excluded" in ours and "sub/wanted.log" not in ours
 
 
-GLOBS = [
-    *("a", "b", "*", "**", "a*", "*.log", "?", "??", "é", "[ab]", "[!a]", "[a-c].log", "[[:digit:]]", "[[:punct:]]a"),
-    *("\\#a", "\\!a", "a\\ ", " a", "[![:alpha:]]"),
-]
-LEAVES = ["a.log", "c", "7", "é", "#a", "!a", "a ", " a"]
-TREE = [f"{directory}{leaf}" for directory in ("", "a/", "b/", "a/a/", "a/b/", "b/a/b/") for leaf in LEAVES]
-
-
-def random_rules(draw):
-    lines = []
-    for _ in range(draw.randint(1, 5)):
-        glob = "/".join(draw.choices(GLOBS, k=draw.choice([1, 1, 2, 3]), weights=[4] * 4 + [1] * (len(GLOBS) - 4)))
-        lines.append(draw.choice(["", "", "", "/", "!", "!/"]) + glob + draw.choice(["", "", "", "/", "  ", "\\"]))
-    return "\n".join(lines)
-
-
 @needs_git
-def test_random_rules_ignore_the_same_files_as_in_git(tmp_path):
-    git(tmp_path, "init")
-    write(tmp_path, dict.fromkeys(TREE, ""))
-    sizes = set()
-    for seed in range(60):
-        draw = random.Random(seed)
-        rules = {name: random_rules(draw) for name in (".gitignore", "a/.gitignore", ".git/info/exclude")}
-        write(tmp_path, rules)
-        ignores = GitIgnores(tmp_path)
-        ours = [name for name in TREE if ignores.ignored_by(tmp_path / name)]
-        assert ours == git(tmp_path, "check-ignore", *TREE).splitlines(), rules
-        sizes.add(len(ours))
-    assert len(sizes) > 10
-
-
-@needs_git
-@pytest.mark.parametrize("has_git", [True, False])
 @pytest.mark.parametrize(
     "settings",
     [
@@ -113,22 +80,42 @@ def test_random_rules_ignore_the_same_files_as_in_git(tmp_path):
         },
     ],
 )
-def test_the_users_own_exclude_file_applies(tmp_path, home, monkeypatch, settings, has_git):
+def test_the_users_own_exclude_file_applies(tmp_path, home, settings):
     git(tmp_path, "init")
     write(home, settings)
     write(tmp_path, {"private": "", "public": ""})
     assert git(tmp_path, "check-ignore", "private", "public").split() == ["private"]
-    if not has_git:
-        monkeypatch.setenv("PATH", str(home))
     assert taken(tmp_path) == {"public"}
 
 
 def test_a_project_without_a_repository_has_only_its_own_rules(tmp_path):
-    rules = {".gitignore": "*\n", "project/.gitignore": ".*\nprivate\n".encode("utf-16")}
+    rules = {".gitignore": "*\n", "project/.gitignore": ".*\nprivate\n"}
     write(tmp_path, {**rules, "project/private/a": "", "project/private/b": "", "project/public": ""})
     assert taken(tmp_path / "project") == {"public"}
     assert taken(tmp_path / "project", included=["private/a"]) == {"public", "private/a"}
     assert taken(tmp_path / "project", included=["private"]) == {"public", "private/a", "private/b"}
+
+
+def test_rules_that_nothing_can_read_are_an_error(tmp_path, home, monkeypatch):
+    write(tmp_path, {"public": ""})
+    with monkeypatch.context() as without_git:
+        without_git.setenv("PATH", str(home))
+        assert taken(tmp_path) == {"public"}
+        write(tmp_path, {".gitignore": "private"})
+        with pytest.raises(BadInput, match="install git"):
+            taken(tmp_path)
+    write(tmp_path, {".gitignore": "private".encode("utf-16")})
+    with pytest.raises(BadInput, match="save the file as UTF-8"):
+        taken(tmp_path)
+
+
+@needs_git
+def test_an_inner_repository_obeys_its_own_rules_and_the_outer_ones(tmp_path):
+    git(tmp_path, "init")
+    git(tmp_path, "init", "inner")
+    rules = {".gitignore": ".*\n*.log", "inner/.git/info/exclude": "private"}
+    write(tmp_path, rules | dict.fromkeys(("inner/a.log", "inner/private", "inner/:odd name", "private"), ""))
+    assert taken(tmp_path) == {"inner/:odd name", "private"}
 
 
 def test_a_link_does_not_bring_a_private_file(tmp_path):

@@ -128,7 +128,7 @@ def test_the_outline_has_what_the_parser_has():
         (ROLES + "[roles.db]\n", "line 9: is not TOML", "[[double brackets]]"),
         (ROLES + "user =\xa0'a'", "line 9 in [roles.mailer]: is not TOML", "U+00A0 NO-BREAK SPACE"),
         (ROLES.replace("\n", "\r"), "line 1: is not TOML", "and not with CR"),
-        (ROLES.encode() + b"# caf\xe9", "line 9: is not TOML", "save as UTF-8"),
+        (ROLES.encode() + b"# caf\xe9", "line 9: byte 0xe9", "save the file as UTF-8"),
         (TOP + '"a` - at `$.b" = 1', "Object contains", "$.b`"),
     ],
 )

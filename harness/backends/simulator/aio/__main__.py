@@ -26,6 +26,7 @@ from multiprocessing.connection import Connection
 from os import _exit
 from pathlib import Path
 
+import harness.backends.dns.messages  # noqa: F401 (the runs share this import)
 from harness.backends.simulator.aio import (
     ambient,
     audit_hook,
@@ -109,6 +110,8 @@ def make_remote(
 
 def install_patches(subject: Subject, root: Path, spares: Spares) -> None:
     """The order matters: a later patch of a function wraps the earlier ones."""
+    for name in [name for name in sys.modules if name.partition(".")[0] == "dns"]:
+        del sys.modules[name]  # our resolver keeps its dnspython, and each node that imports it gets a copy of its own
     finder = Finder(subject.shared_modules, spares.run_module)
     import_effects.install(root)
     authorities.install()

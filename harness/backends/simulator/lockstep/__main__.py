@@ -27,6 +27,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import NoReturn
 
+import harness.backends.dns.messages  # noqa: F401 (the runs share this import)
 from harness.backends.simulator.forked.channel import RunEnd
 from harness.backends.simulator.forked.remote import serve
 from harness.backends.simulator.lockstep.kernel import isolation

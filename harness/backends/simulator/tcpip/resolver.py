@@ -6,10 +6,9 @@ import socket
 from collections.abc import Callable
 from contextlib import suppress
 
-from harness.backends.dns.messages import UDP_BYTES_MAX
 from harness.backends.dns.service import NameService
 from harness.backends.dns.session import SESSIONS_MAX, UNSENT_BYTES_MAX, Session
-from harness.backends.dns.settings import PORT, RESOLVER
+from harness.backends.dns.settings import PORT, RESOLVER, UDP_BYTES_MAX
 from harness.backends.simulator.tcpip.stack import Stack
 from harness.backends.simulator.tcpip.streams import StreamEndpoint
 from harness.backends.simulator.tcpip.tcp import BUFFER_BYTES

@@ -17,14 +17,14 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
-from harness.backends.dns.messages import CLASS_ANY, CLASS_IN, NO_SUCH_NAME, TYPE_A, TYPE_ANY, TYPE_PTR
 from harness.backends.dns.service import NameService
-from harness.backends.dns.settings import PORT, RESOLVER
+from harness.backends.dns.settings import NO_SUCH_NAME, PORT, RESOLVER
 from harness.backends.simulator.aio import fence, running
 from harness.backends.simulator.aio.after_import import after_import
 from harness.backends.simulator.tcpip.addresses import LOOPBACK, LOOPBACK6, is_loopback, numeric
 from harness.backends.simulator.tcpip.stack import LOOPBACK_NS
 
+TYPE_A, TYPE_PTR, TYPE_ANY, CLASS_IN, CLASS_ANY = 1, 12, 255, 1, 255
 NO_DATA, SERVER_FAILURE, NOT_FOUND, REFUSED, BAD_NAME, BAD_FAMILY, TIMEOUT = 1, 3, 4, 6, 8, 9, 12
 CANCELLED, BAD_SERVICE = 24, 25
 """The codes of c-ares."""

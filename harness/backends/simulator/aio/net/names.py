@@ -6,8 +6,8 @@ import os
 import socket
 from typing import Any
 
-from harness.backends.dns.messages import NO_SUCH_NAME
 from harness.backends.dns.service import NameService
+from harness.backends.dns.settings import NO_SUCH_NAME
 from harness.backends.simulator.aio.net.sockets import Socket
 from harness.backends.simulator.aio.patching import patch
 from harness.backends.simulator.aio.running import Life

@@ -11,13 +11,15 @@ The counter stays real in a shared library, in code that is made at run time, an
 
 from __future__ import annotations
 
-import mmap
-import struct
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from harness.backends import elf
+from elftools.common.exceptions import ELFError
+from elftools.elf.constants import SH_FLAGS
+from elftools.elf.elffile import ELFFile
+
+from harness.backends.elf import code_segments
 from harness.backends.processors import PAGE_BYTES, PROCESSOR
 from harness.backends.processors.processor import CounterCode
 
@@ -50,18 +52,15 @@ def counter_patches(executable: Path, clock_at: int) -> dict[int, bytes]:
 def _search(executable: Path, counter: CounterCode) -> list[Readings]:
     """A segment of code may also have constants that look like instructions.  So only sections of code are searched."""
     found = []
-    with (
-        executable.open("rb") as file,
-        mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content,
-        suppress(struct.error),
-    ):
-        for segment in elf.code_segments(content):
-            end = segment.start + segment.size
+    with executable.open("rb") as file, suppress(ELFError):
+        elf = ELFFile(file)
+        for segment in code_segments(elf):
+            start, end = segment["p_offset"], segment["p_offset"] + segment["p_filesz"]
             instructions = {}
-            for section in elf.sections(content):
-                if section.flags & elf.SHF_EXECINSTR and segment.start <= section.start < end:
-                    within = counter.find_readings(content[section.start : section.start + section.size])
-                    instructions.update({section.start + offset: code for offset, code in within.items()})
+            for section in elf.iter_sections():
+                if section["sh_flags"] & SH_FLAGS.SHF_EXECINSTR and start <= section["sh_offset"] < end:
+                    within = counter.find_readings(section.data())
+                    instructions.update({section["sh_offset"] + offset: code for offset, code in within.items()})
             if instructions:
                 found.append(Readings(instructions, range(end, end + -end % PAGE_BYTES)))
     return found

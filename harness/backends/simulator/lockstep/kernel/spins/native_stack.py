@@ -7,14 +7,18 @@ first name is certain.  A later one may be left over from a call that has return
 from __future__ import annotations
 
 import ctypes
-import mmap
 import struct
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import cache
 from itertools import islice
 from pathlib import Path
 
-from harness.backends import elf
+from elftools.common.exceptions import ELFError
+from elftools.elf.elffile import ELFFile
+from elftools.elf.segments import Segment
+
+from harness.backends.elf import code_segments, functions_in
 from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel.process import Process
 from harness.backends.simulator.lockstep.kernel.procfs import Area, areas_of
@@ -50,29 +54,29 @@ def _name_of(process: Process, areas: list[Area], address: int) -> str | None:
         return None
     # The path is seen from our root.  If the file has none there, it lies below the root of the process.
     for path in (Path(area.name), Path(f"/proc/{process.pid}/root{area.name}")):
-        with suppress(OSError, ValueError, IndexError, struct.error), path.open("rb") as file:
+        with suppress(OSError, ELFError):
             if path.stat().st_ino != area.inode and path == Path(area.name):
                 continue
-            with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as image:
-                linked = _linked_address(image, address - area.start + area.offset)
-                if linked is None:
-                    return None
-                return _function_at(image, linked) or f"{path.name}+{linked:#x}"
+            return _name_in(path, area.inode, address - area.start + area.offset)
     return None
 
 
-def _linked_address(image: mmap.mmap, offset: int) -> int | None:
-    for segment in elf.code_segments(image):
-        if 0 <= offset - segment.start < segment.size:
-            return segment.address + offset - segment.start
+def _name_in(path: Path, inode: int, offset: int) -> str | None:
+    segments, functions = _code_of(path, inode)
+    for segment in segments:
+        if 0 <= offset - segment["p_offset"] < segment["p_filesz"]:
+            address = segment["p_vaddr"] + offset - segment["p_offset"]
+            name = next((name for name, addresses in functions if address in addresses), None)
+            return _demangled(name.encode()) if name else f"{path.name}+{address:#x}"
     return None
 
 
-def _function_at(image: mmap.mmap, address: int) -> str | None:
-    for function in elf.functions(image):
-        if 0 <= address - function.address < function.size:
-            return _demangled(function.name)
-    return None
+@cache
+def _code_of(path: Path, inode: int) -> tuple[list[Segment], list[tuple[str, range]]]:
+    """A large table of symbols takes seconds to read.  `inode` is only a part of the cache's key."""
+    with path.open("rb") as file:
+        elf = ELFFile(file)
+        return code_segments(elf), list(functions_in(elf))
 
 
 def _demangled(name: bytes) -> str:
