@@ -12,12 +12,11 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 WORKLOAD_HOMES = (
     "plan/workloads/",
-    "dev/bench/",
     "templates/",
     "subjects/maelstrom/",
     "backends/simulator/audit/drills/",
 )
-"""The benchmarks and the templates have nodes of their own, which implement the types.  A protocol maps
+"""The templates have nodes of their own, which implement the types.  A protocol maps
 its own workloads onto them.  A drill sends requests to the reference mesh, whose data types have the same names."""
 KIND_HOMES = ("subjects/", "backends/registry.py")
 SEE_PLANTED_BUGS = ("backends/simulator/kind.py", "backends/docker/kind.py", "search/known_bugs/corpus.py")

@@ -163,3 +163,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         turn = {path: min(rank, len(files) - 1.5 - rank) for rank, path in enumerate(files)}
         turn |= {path: len(files) for path in files if path.is_relative_to(config.rootpath / "tests/checkers")}
         items.sort(key=lambda item: turn[item.path])
+
+
+@pytest.fixture
+def tools_on_path():
+    """Let the processes that a test starts import `knhk_dev`."""
+    from knhk_dev.commands import on_python_path
+
+    with on_python_path():
+        yield

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.dev.bench.linearizable import HISTORIES
+from knhk_dev.bench.linearizable import HISTORIES
 
 PUBLIC = Path(os.environ.get(HISTORIES, "")).resolve()
 needs_public_histories = pytest.mark.skipif(

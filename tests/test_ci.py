@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from conftest import PARTS
-from harness.dev.mutants import read_bugs
+from knhk_dev.mutants import read_bugs
 
 ROOT = Path(__file__).parents[1]
 WORKFLOWS = {path.stem: yaml.safe_load(path.read_text()) for path in (ROOT / ".github/workflows").iterdir()}

@@ -68,7 +68,6 @@ EXAMPLES = {
         "maelstrom-subject.toml", {"node.py": "maelstrom_node.py.txt"}, "maelstrom-campaign.toml", "RETRY = False"
     ),
 }
-WORKFLOW = Path(".github/workflows/knhk-nightly.yml")
 SUBJECT = "subject.toml"
 FOLDERS = ("campaigns", "corpus", "store")
 COMMON_STEPS = (

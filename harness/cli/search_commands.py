@@ -6,7 +6,6 @@ import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -25,8 +24,7 @@ from harness.outcome.ledger import ExpectedClaim, Ledger
 from harness.outcome.needed_claims import give_up_lines
 from harness.outcome.testable import claims_of_named_campaigns, claims_to_test
 from harness.outcome.words import reason_lines
-from harness.plan.bundled import campaign_file, large
-from harness.plan.campaign import Transport
+from harness.plan.bundled import large
 from harness.project import find_project
 from harness.run.records.store import note_presented, read_verdict
 from harness.search.distributed.search_record import SearchRecorder
@@ -341,7 +339,6 @@ def nightly(
     seconds: float,
     subject: Path | None,
     nights: Path,
-    bugs: Path,
     jobs: int | None,
     dask: str | None = None,
     backend: str | None = None,
@@ -363,7 +360,6 @@ def nightly(
         nights,
         seconds=seconds,
         subject=subject,
-        bugs=bugs,
         jobs=jobs,
         dask=dask,
         backend=backend,
@@ -402,34 +398,3 @@ def list_campaigns(*, where: RunTarget, verbose: bool = False) -> int:
         shown += advice_lines(find_improvements([path for path in paths if path.stem in reasons], where))
     say(*shown)
     return EXIT_VALID if found else EXIT_UNKNOWN
-
-
-def mutants(
-    bugs: Path,
-    *,
-    names: Sequence[str],
-    backend: str,
-    seeds: int,
-    false_alarm_seeds: int,
-    jobs: int,
-    campaign: Path | None = None,
-    transport: Transport | None = None,
-) -> int:
-    """Run the mesh with each planted bug in `names`, by default all, and then without bugs.
-
-    Print which bugs the checkers found.
-    """
-    from harness.dev.mutants import run_mutants, run_real_mutants
-
-    found = None if campaign is None else campaign_file(campaign)
-    simulated = partial(run_mutants, jobs=jobs, campaign=found)
-    real = partial(run_real_mutants, backend=backend, transport=transport, campaign=found)
-    run = simulated if has_virtual_time(backend) else real
-    return run(bugs, names=names, seeds=seeds, false_alarm_seeds=false_alarm_seeds)
-
-
-def mutant_sizes(bugs: Path, *, names: Sequence[str], seeds: int, jobs: int) -> int:
-    """Shrink a failed run of each planted bug, and print how small the schedules become."""
-    from harness.dev.mutant_sizes import shrink_mutants
-
-    return shrink_mutants(bugs, names=names, seeds=seeds, jobs=jobs)

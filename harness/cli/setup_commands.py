@@ -11,7 +11,7 @@ from pathlib import Path
 from harness.backends.registry import BACKENDS
 from harness.plan.campaign import Transport
 from harness.project import Project
-from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, HostError
+from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, HostError
 from harness.support.output import say
 from harness.support.runner_directories import RUNNER_VARIABLE
 
@@ -115,15 +115,3 @@ def check_subject(
     from harness.diagnose.check_subject.check import check_subject as check
 
     return check(path, transport=transport, backend=backend, nodes=nodes)
-
-
-def bench(names: Sequence[str]) -> int:
-    """Run the measurements in `names` and print the results.  Without names, run all."""
-    from harness.dev.bench.run import BENCHES, run_benches
-
-    unknown = [name for name in names if name not in BENCHES]
-    if unknown:
-        say(f'unknown bench "{unknown[0]}"; one of {", ".join(BENCHES)}')
-        return EXIT_BAD_INPUT
-    run_benches(names or list(BENCHES))
-    return EXIT_VALID

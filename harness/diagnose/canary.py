@@ -1,6 +1,6 @@
 """A mesh with a bug that a night must find: its nodes acknowledge a write before the write is on the disk.
 
-An installed harness has no other planted bug.  It runs in the simulator, as a user's Python class does.
+It runs in the simulator, as a user's Python class does.
 """
 
 from __future__ import annotations

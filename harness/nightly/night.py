@@ -27,15 +27,13 @@ from typing import NamedTuple
 import msgspec
 
 from harness.backends.registry import BACKENDS, has_virtual_time, obstacle_unless_named
-from harness.dev.bench.ticks import CommitCost, commit_cost
-from harness.dev.launcher import LAUNCHER
-from harness.dev.mutants import hunt
 from harness.diagnose import canary
 from harness.fit.checks.acceptance import claims_more_than_convergence
 from harness.fit.fit import RunTarget
 from harness.fit.runnable.obstacles import fault_support
 from harness.nightly.acceptance import ACCEPTANCE, AcceptanceResult, run_acceptance
 from harness.nightly.commit import commit_under_test
+from harness.nightly.commit_cost import CommitCost, commit_cost
 from harness.nightly.known_bugs import part_of, returned_bugs, untested_failures
 from harness.nightly.latest import unlink_latest
 from harness.nightly.night_ledger import add_checks, add_laws
@@ -77,8 +75,6 @@ from harness.support.errors import BadInput
 from harness.support.output import say
 from harness.workers.pool import Pool, end_pools
 
-CANARY = "reads_from_a_cache"
-CANARY_SEEDS = 20
 CANARY_S = 120.0
 """The canary takes a few seconds.  After this time it has failed."""
 REAL = ("baseline", "halves", "kills", "ticks", "telemetry", ACCEPTANCE)
@@ -108,7 +104,6 @@ def run_night(
     *,
     seconds: float,
     subject: Path | None,
-    bugs: Path,
     jobs: int | None,
     dask: str | None = None,
     backend: str | None = None,
@@ -152,7 +147,7 @@ def run_night(
             store, backends=_backends(backend), seed=first_seed, seconds=acceptance_s, until=until, subject=tested
         )
     coverage.merge(acceptance.totals.coverage)
-    canary_part = _canary(bugs)
+    canary_part = _canary()
     known = KnownFailures(project, subject, store, ledger, coverage, until - seconds * SHARE_MIN, takes_over=True)
     checks = [canary_part]
     if shard.is_first:
@@ -312,11 +307,11 @@ def _real_campaigns_of_reference(only: str | None) -> list[Path]:
     return [campaign_file(Path(name)) for name in dict.fromkeys((*REAL, *of_claims))]
 
 
-def _canary(bugs: Path) -> Part:
+def _canary() -> Part:
     """Run the canary in a process that can be ended."""
     pool = Pool(1)
     try:
-        return pool.submit(_find_canary, bugs).result(CANARY_S)
+        return pool.submit(_find_canary).result(CANARY_S)
     except TimeoutError:
         return Part("canary", False, f"the self-test did not end in {CANARY_S:g} s")
     except BrokenExecutor:
@@ -325,13 +320,9 @@ def _canary(bugs: Path) -> Part:
         end_pools([pool], CLEAN_UP_S)
 
 
-def _find_canary(bugs: Path) -> Part:
-    """Check that a known bug is found.  It is planted in the reference mesh or, without a checkout, in a small mesh."""
-    if (bugs / LAUNCHER).is_file():
-        hunted = hunt(bugs, CANARY, CANARY_SEEDS)
-        bug, caught_by, trouble = f"the harness's planted bug {CANARY}", hunted.caught_by, hunted.trouble
-    else:
-        bug, caught_by, trouble = "the harness's planted bug", ", ".join(canary.found()), None
-    if not caught_by:
-        return Part("canary", False, f"{bug} was NOT found: {trouble or 'all runs passed'}")
-    return Part("canary", True, f"a self-test has passed: {bug} was found, as {caught_by.partition(', ')[0]}")
+def _find_canary() -> Part:
+    """Check that the bug of a small mesh is found."""
+    anomalies = canary.found()
+    if not anomalies:
+        return Part("canary", False, "the harness's planted bug was NOT found: all runs passed")
+    return Part("canary", True, f"a self-test has passed: the harness's planted bug was found, as {anomalies[0]}")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from checkers.cost.ticks import SPECIFICATION
 from checkers.words import counted
-from harness.dev.bench.ticks import CommitCost
 from harness.explain.ticks_table import times
+from harness.nightly.commit_cost import CommitCost
 from harness.nightly.record import MachineLoad
 from harness.run.records.figures import BUSY_SHARE_MIN
 

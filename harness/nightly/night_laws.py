@@ -23,7 +23,7 @@ from typing import Literal
 import msgspec
 
 from checkers.words import clip
-from harness.dev.launcher import marks
+from harness.backends.local.processes import marks
 from harness.nightly.record import Properties
 from harness.plan.reading import read_lines
 from harness.support.places import ROOT, in_checkout

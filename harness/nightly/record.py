@@ -7,8 +7,8 @@ from collections.abc import Iterable
 
 import msgspec
 
-from harness.dev.bench.ticks import CommitCost
 from harness.nightly.commit import Commit
+from harness.nightly.commit_cost import CommitCost
 from harness.nightly.latest import NAME as NAME
 from harness.outcome.claim_rows import ClaimRow
 from harness.outcome.ledger import Result

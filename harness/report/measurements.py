@@ -13,7 +13,7 @@ import msgspec
 
 from checkers.words import counted, duration
 from harness.backends.registry import has_virtual_time
-from harness.dev.bench.ticks import CommitCost
+from harness.nightly.commit_cost import CommitCost
 from harness.nightly.night_facts import why_ticks_are_missed
 from harness.nightly.trends import Setting
 from harness.report.stored import StoredRun

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from checkers.words import counted
-from harness.dev.bench.ticks import CommitCost
+from harness.nightly.commit_cost import CommitCost
 from harness.nightly.night_ledger import CRDT_LAWS
 from harness.report.html import Markup, table, tag
 from harness.report.measurements import CONVERGENCE, QUORUM, TICKS, Measurement, Row

@@ -11,8 +11,8 @@ from statistics import median
 import msgspec
 
 from checkers.history import SubjectEntry
-from harness.dev.bench.ticks import CommitCost
 from harness.nightly.commit import Commit
+from harness.nightly.commit_cost import CommitCost
 from harness.nightly.record import NAME, MachineLoad, Night, Part, ReturnedBug
 from harness.nightly.stored_nights import read_nights
 from harness.outcome.claim_rows import ClaimRow

@@ -90,21 +90,6 @@ def _until_deadline(deadline: float) -> Until:
     return Until(max(0.001, deadline - time.monotonic()))
 
 
-def one_seed_each(
-    runs: Sequence[tuple[Path, RunTarget]], *, seed: int, simulated: int, real: int, store: Path | None
-) -> Iterator[tuple[int, SeedResult]]:
-    """Run each campaign in `runs` once.  Yield (index in `runs`, result) as each run ends.  Raises BadInput.
-
-    `simulated` and `real` are the numbers of parallel jobs in the simulator and on real nodes.
-    """
-    campaigns = [CampaignProgress.of(path, where, [seed]) for path, where in runs]
-    for progress in simulated_then_real(campaigns, simulated, real, store, SweepTotals()):
-        if progress.error is not None:
-            raise progress.error
-        if progress.last_run is not None:
-            yield campaigns.index(progress), progress.last_run
-
-
 def explain(path: Path, result: SeedResult, where: RunTarget, shrink_s: float) -> list[str]:
     """Shrink a failed run of the campaign at `path` for `shrink_s` seconds, and return its schedule as lines of text.
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from harness.dev.mutants import read_bugs
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.support.places import ROOT
+from knhk_dev.mutants import read_bugs
 from tests.planted_bugs._checks import CHECKS, FORMS, planted_source
 
 PAGE = ROOT / "docs" / "specification" / "checks.md"

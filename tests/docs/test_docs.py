@@ -16,7 +16,6 @@ from faults.byzantine import STRATEGIES
 from faults.grudges import GRUDGES
 from faults.kinds import KINDS
 from faults.kinds.byzantine import ByzantineSpec
-from harness.dev.bench.run import BENCHES
 from harness.plan import limits
 from harness.plan.bundled import bundled
 from harness.plan.campaign import OpenCampaign, Takes, parse_campaign, read_campaign
@@ -25,6 +24,7 @@ from harness.plan.workloads.owned_keys import Keys
 from harness.plan.workloads.workload import Shares
 from harness.subjects.kinds import Offer
 from harness.subjects.subject import Subject, Tolerated
+from knhk_dev.bench.run import BENCHES
 from tests.docs.test_examples import blocks
 
 ROOT = Path(__file__).parents[2]

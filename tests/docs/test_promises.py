@@ -8,8 +8,8 @@ from typing import NamedTuple
 import pytest
 
 from checkers.compose import CHECKERS
-from harness.dev.mutants import campaign_of, read_bugs
 from harness.support.places import ROOT
+from knhk_dev.mutants import campaign_of, read_bugs
 
 PAGE = ROOT / "docs" / "specification" / "promises.md"
 PLANTED = ROOT / "tests" / "planted_bugs"

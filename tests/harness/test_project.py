@@ -62,7 +62,7 @@ def knhk(capsys):
 def test_a_bug_is_found_at_night_kept_and_fixed(mesh, knhk, monkeypatch):
     monkeypatch.setattr(night, "bundled", dict)
     monkeypatch.setattr(night, "BACKENDS", {"sim": night.BACKENDS["sim"]})
-    monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
+    monkeypatch.setattr(night, "_canary", lambda: night.Part("canary", True, ""))
     monkeypatch.setattr(loop, "BATCH_MAX", 1)
     monkeypatch.setattr("harness.search.failures.shrink_time.AT_ONCE_S", 120.0)  # enough on a busy machine, too
     nightly = ("nightly", "--for", "1s", "--jobs", "1")

@@ -11,9 +11,9 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from harness.dev.mutants import read_bugs
 from harness.embedded_mesh.places import embedded_campaigns
 from harness.support.places import ROOT
+from knhk_dev.mutants import read_bugs
 
 from . import mutations
 from .checkout import replace_in

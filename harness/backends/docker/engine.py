@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import os
-import shutil
-import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
-from pathlib import Path
 from typing import Any
 
 from docker.errors import APIError, DockerException, ImageNotFound, NotFound
@@ -179,19 +176,3 @@ def _is_stale(image: Any) -> bool:
     """Return whether one of our images was built from other files than those in this checkout."""
     here = digest_of_sources()
     return here is not None and image.labels.get(LABEL) != here
-
-
-def build_on_node_image(directory: Path, place: str, *, name: str) -> str:
-    """Build the image `name` from the node's image, with the files of `directory` at `place`.  Return `name`.
-
-    Raises HostError.
-    """
-    client = connect()
-    try:
-        with tempfile.TemporaryDirectory() as context, engine_errors(f"image {name}"):
-            shutil.copytree(directory, Path(context) / "files", ignore=shutil.ignore_patterns("__pycache__"))
-            (Path(context) / "Dockerfile").write_text(f"FROM {NODE_IMAGE}\nCOPY files {place}\n")
-            client.images.build(path=context, tag=name, rm=True, forcerm=True)
-    finally:
-        client.close()
-    return name

@@ -50,6 +50,11 @@ def missing_for_all() -> str | None:
     return None if PROC.exists() else f"it needs Linux: there is no {PROC}"
 
 
+def marks() -> dict[str, str]:
+    """Return the variables for the environment of a process, by which `clean` finds it."""
+    return {OWNER: owner_mark()} if Path("/proc/self").exists() else {}
+
+
 def owner_mark() -> str:
     """Return the mark of this process, "pid:start time:boot:namespace".
 

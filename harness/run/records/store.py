@@ -339,11 +339,6 @@ class SeedsRun:
         return self._counted[campaign] | stored_seeds
 
 
-def seeds_run(store: Path, campaign: str, open_failures: Collection[str] | None = None) -> set[int]:
-    """Return the seeds of one campaign that already have a verdict.  See `SeedsRun`."""
-    return SeedsRun(store, open_failures).of(campaign)
-
-
 def find(path: Path, name: str) -> Path:
     """Return `path` if it is a file, else the file `name` in it.  Raises BadInput if neither exists."""
     found = path / name if path.is_dir() else path

@@ -14,9 +14,9 @@ from checkers.jepsen.fields import time_of
 from checkers.jepsen.formats import Reading
 from checkers.jepsen.streams import stream
 from checkers.transactions.models import models_named
-from harness.dev.bench.linearizable import with_timeouts
-from harness.dev.bench.transaction_histories import simulate
 from harness.report.intervals import history_page
+from knhk_dev.bench.linearizable import with_timeouts
+from knhk_dev.bench.transaction_histories import simulate
 
 
 def transactions(random, workload):

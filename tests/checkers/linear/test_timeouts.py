@@ -10,8 +10,8 @@ import knhk
 from checkers.linear.decide import decide, linearizable
 from checkers.linear.model import Call
 from checkers.linear.models import MODELS
-from harness.dev.bench.linearizable import with_timeouts
-from harness.dev.bench.own_models import OWN_MODELS
+from knhk_dev.bench.linearizable import with_timeouts
+from knhk_dev.bench.own_models import OWN_MODELS
 
 
 @pytest.fixture

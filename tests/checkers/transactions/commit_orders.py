@@ -8,7 +8,7 @@ from collections import Counter
 from random import Random
 
 from checkers.transactions.isolation import isolated
-from harness.dev.bench.transaction_histories import LEVELS, simulate
+from knhk_dev.bench.transaction_histories import LEVELS, simulate
 
 PREFIXES = ("strong-", "strong-session-", "")
 BASES = ("serializable", "snapshot-isolation", "read-committed")

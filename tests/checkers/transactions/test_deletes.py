@@ -7,7 +7,7 @@ import pytest
 import knhk
 from checkers.linear.models import MODELS
 from checkers.transactions import deletes
-from harness.dev.bench.transaction_histories import simulate
+from knhk_dev.bench.transaction_histories import simulate
 from tests.checkers.jepsen.coarse_histories import KINDS, history, is_linearizable
 
 

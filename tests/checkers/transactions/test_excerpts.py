@@ -5,8 +5,8 @@ import pytest
 from checkers.transactions import excerpts
 from checkers.transactions.isolation import ONLY_EXCERPTS, isolated
 from checkers.transactions.models import WORKLOADS
-from harness.dev.bench.causal_histories import with_stale_read
-from harness.dev.bench.transaction_histories import LEVELS, simulate
+from knhk_dev.bench.causal_histories import with_stale_read
+from knhk_dev.bench.transaction_histories import LEVELS, simulate
 
 
 def judged(events, workload, model):

@@ -12,8 +12,8 @@ from checkers.history import CheckEntry
 from checkers.transactions.isolation import isolated
 from checkers.transactions.models import ANOMALIES, MODELS, WEAK_ANOMALIES, WORKLOADS
 from harness.cli.parser import main
-from harness.dev.bench.transaction_histories import edn_lines, json_lines, simulate
 from harness.support.places import ROOT
+from knhk_dev.bench.transaction_histories import edn_lines, json_lines, simulate
 from tests.checkers.histories import Book, header
 from tests.checkers.transactions.commit_orders import compare, possible
 

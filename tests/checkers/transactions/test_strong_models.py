@@ -11,8 +11,8 @@ from checkers.transactions.isolation import isolated
 from checkers.transactions.rw_register import RwRegister
 from checkers.transactions.strong_models import ASSUMPTIONS, INCOMPLETE
 from harness.cli.parser import main
-from harness.dev.bench.transaction_histories import simulate
 from harness.support.places import ROOT
+from knhk_dev.bench.transaction_histories import simulate
 from tests.checkers.transactions import commit_orders
 from tests.checkers.transactions.random_registers import compare, random_history, truths
 from tests.checkers.transactions.test_isolation import history, judged

@@ -10,8 +10,8 @@ from checkers.transactions.causes import Miss
 from checkers.transactions.isolation import isolated
 from checkers.transactions.models import WEAK_ANOMALIES, WEAK_MODELS, WORKLOADS
 from harness.cli.parser import main
-from harness.dev.bench.causal_histories import replicate, with_stale_read
 from harness.support.places import ROOT
+from knhk_dev.bench.causal_histories import replicate, with_stale_read
 from tests.checkers.transactions.test_isolation import step
 from tests.checkers.transactions.weak_orders import compare
 

@@ -65,7 +65,7 @@ def nights(tmp_path, monkeypatch):
     Path("nights", night.NIGHTS).write_bytes(msgspec.json.encode(last) + b"\n")
     monkeypatch.setattr(night, "bundled", dict)
     monkeypatch.setattr(night, "BACKENDS", {"sim": night.BACKENDS["sim"]})
-    monkeypatch.setattr(night, "_canary", lambda _: night.Part("canary", True, ""))
+    monkeypatch.setattr(night, "_canary", lambda: night.Part("canary", True, ""))
     return tmp_path / "nights"
 
 

@@ -9,7 +9,7 @@ from checkers.jepsen import set_up
 from checkers.linear.models import MODELS
 from checkers.transactions import scan
 from harness.cli.parser import main
-from harness.dev.bench.transaction_histories import simulate
+from knhk_dev.bench.transaction_histories import simulate
 
 
 def txn(process, *steps, times=(None, None), end="ok", f="txn"):

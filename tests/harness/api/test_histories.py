@@ -11,8 +11,8 @@ import pytest
 import knhk
 from checkers.linear.runs import MODEL_OF
 from harness.cli.parser import main
-from harness.dev.bench.linearizable import unique_values
 from harness.support.places import ROOT
+from knhk_dev.bench.linearizable import unique_values
 from tests.public_histories import PUBLIC, needs_public_histories
 
 EXAMPLE = ROOT / "docs/examples/quorum-register"

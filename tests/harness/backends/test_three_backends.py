@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from harness.dev.mutants import planted
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import execute, until_decided
+from knhk_dev.mutants import planted
 from tests.further_cases import nightly
 from tests.harness.backends.docker_here import needs_docker
 

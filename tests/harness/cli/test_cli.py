@@ -20,12 +20,12 @@ from harness.backends.local import doctor as local_doctor
 from harness.backends.local import processes
 from harness.backends.local.processes import OWNER, owner_mark
 from harness.cli.parser import main
-from harness.dev.launcher import Launcher
 from harness.diagnose import doctor
 from harness.plan.bundled import bundled
 from harness.support import places
 from harness.support.ending import end_as_interrupted
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from knhk_dev.launcher import Launcher
 from tests.further_cases import nightly
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -539,6 +539,7 @@ def test_an_installed_harness_says_that_mutants_needs_a_checkout(tmp_path, monke
     monkeypatch.setattr(places, "ROOT", tmp_path)
     assert main(["mutants"]) == EXIT_BAD_INPUT
     assert "needs a checkout" in capsys.readouterr().err
+    monkeypatch.undo()
     assert main(["mutants", "--bugs", str(tmp_path)]) == EXIT_BAD_INPUT
     assert "holds no planted bugs" in capsys.readouterr().err
 

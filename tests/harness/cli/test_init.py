@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from harness.cli.init import CAMPAIGN, MESH, SERVER, WORKFLOW, init
+from harness.cli.init import CAMPAIGN, MESH, SERVER, init
 from harness.cli.parser import main
 from harness.explain.render import failing_anomalies
 from harness.fit.fit import plan_for
@@ -21,7 +21,8 @@ from harness.support.places import ROOT
 from tests.harness.namespaces.servers_here import needs_namespaces, run
 
 SETTINGS = {"subject": "subject.toml", "campaigns": ["campaigns"], "corpus": "corpus", "store": "store"}
-FOR_CI = (str(WORKFLOW), ".github/workflows/knhk.yml", ".gitignore", "corpus/.gitkeep")
+WORKFLOW = ".github/workflows/knhk-nightly.yml"
+FOR_CI = (WORKFLOW, ".github/workflows/knhk.yml", ".gitignore", "corpus/.gitkeep")
 
 
 def files(directory: Path) -> dict[str, bytes]:

@@ -4,7 +4,6 @@ import html
 import re
 from collections.abc import Callable
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -12,7 +11,6 @@ from checkers.compose import HARNESS_FAILED
 from checkers.exposure.exposure import BYPASSED
 from checkers.verdict import no_final_read
 from harness.cli.parser import main
-from harness.dev.launcher import LAUNCHER
 from harness.fit.checks import long_wait
 from harness.fit.fit import RunTarget, plan_for
 from harness.nightly import night
@@ -88,11 +86,7 @@ def test_a_maelstrom_program_runs_over_no_transport(knhk: Knhk) -> None:
         assert transport_of(plan, "local", subject_entry(subject)) == transport
 
 
-@pytest.mark.parametrize("in_checkout", [True, False])
-def test_the_self_test_of_a_nightly_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, in_checkout: bool) -> None:
-    monkeypatch.setattr(night, "hunt", lambda *_: SimpleNamespace(caught_by="convergence/diverged", trouble=None))
+def test_the_self_test_of_a_nightly_run(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(night.canary, "found", lambda: ["convergence/diverged"])
-    if in_checkout:
-        (tmp_path / LAUNCHER).touch()
-    said = night._find_canary(tmp_path).said
+    said = night._find_canary().said
     assert "was found" in said and words_of_the_mesh(said) == set()

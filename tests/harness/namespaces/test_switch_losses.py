@@ -6,14 +6,14 @@ import sys
 
 import pytest
 
-from harness.dev.bench.switch import bench
+from knhk_dev.bench.switch import bench
 from tests.harness.namespaces.servers_here import needs_namespaces
 
-pytestmark = needs_namespaces
+pytestmark = [needs_namespaces, pytest.mark.usefixtures("tools_on_path")]
 SCRIPT = """
 import json, select, socket
 import faults.switch.switch as module
-from harness.dev.bench.switch import Link, ip, isolate, switched
+from knhk_dev.bench.switch import Link, ip, isolate, switched
 isolate()
 switch, (sender, receiver) = switched()
 {trouble}

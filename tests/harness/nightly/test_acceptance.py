@@ -55,7 +55,7 @@ def sweeps(monkeypatch):
     monkeypatch.setattr(night, "REAL", ("baseline",))
     monkeypatch.setattr(night_sweeps, "sweep_for", sweep_for)
     monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
-    monkeypatch.setattr(night, "_canary", lambda bugs: Part("canary", True, ""))
+    monkeypatch.setattr(night, "_canary", lambda: Part("canary", True, ""))
     monkeypatch.setattr("harness.search.known_bugs.replay_corpus.entry_files", lambda folder: [])
     return begun
 
@@ -68,9 +68,7 @@ def nightly(tmp_path, monkeypatch, sweeps):
 
     def nightly(campaign=TINY, seconds=5 * RUN_S, subject=None, **options):
         (tmp_path / "tiny.toml").write_text(campaign)
-        store, record = night.run_night(
-            tmp_path / "nights", seconds=seconds, subject=subject, bugs=tmp_path, jobs=1, **options
-        )
+        store, record = night.run_night(tmp_path / "nights", seconds=seconds, subject=subject, jobs=1, **options)
         return store, record, [part for part in record.parts if part.name.startswith("the acceptance test")]
 
     return nightly

@@ -54,7 +54,7 @@ def nightly(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
     monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
-    monkeypatch.setattr(night, "_canary", lambda bugs: Part("canary", True, "found"))
+    monkeypatch.setattr(night, "_canary", lambda: Part("canary", True, "found"))
     monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
 
     def nightly(*options):

@@ -10,7 +10,6 @@ import pytest
 
 from harness.backends.registry import BACKENDS
 from harness.cli.parser import main
-from harness.dev.mutants import Hunt, PlantedBug
 from harness.diagnose import canary
 from harness.diagnose.canary import Node
 from harness.fit.fit import RunTarget, plan_for
@@ -26,7 +25,7 @@ from harness.plan.campaign import parse_campaign
 from harness.plan.reading import append_line, read_lines
 from harness.report.nights import compare_last, sign
 from harness.run.execution import execute
-from harness.run.records.store import RETRIED, RunDirectory, seeds_run
+from harness.run.records.store import RETRIED, RunDirectory, SeedsRun
 from harness.run.target import where_to
 from harness.search import timed_sweep
 from harness.search.failures.stored_failures import read_failure
@@ -44,7 +43,6 @@ from tests.harness.search.test_timed_sweep import WRONG
 ROOT = Path(__file__).resolve().parents[3]
 TINY = test_timed_sweep.TINY + 'faults = [{ fault = "pause", nodes = [0], start_s = 0.05, duration_s = 0.05 }]\n'
 """Without a fault that takes effect, no night is green."""
-BUG = PlantedBug("a_bug", "Something is wrong", "campaign", "tiny.toml")
 
 
 @pytest.fixture
@@ -61,7 +59,7 @@ def nightly(tmp_path, monkeypatch):
     monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
 
     def nightly(campaign, *options, caught_by="durability/lost-write"):
-        monkeypatch.setattr(night, "hunt", lambda *_: Hunt(BUG, caught_by, 1))
+        monkeypatch.setattr(canary, "found", lambda: [caught_by] if caught_by else [])
         (tmp_path / "tiny.toml").write_text(campaign)
         return main(["nightly", "--for", "1s", "--jobs", "1", "--nights", str(tmp_path / "nights"), *options])
 
@@ -141,8 +139,8 @@ def test_a_night_without_a_campaign_that_fits_is_unknown(nightly, capsys):
     assert "tested: nothing" in capsys.readouterr().out
 
 
-def test_an_installed_harness_has_a_canary_of_its_own(tmp_path, monkeypatch):
-    assert "durability/lost-write" in night._canary(tmp_path).said
+def test_the_canary_is_found_only_with_its_bug(monkeypatch):
+    assert "durability/lost-write" in night._canary().said
 
     def submit(self, _now, request):
         if request.action == "add":
@@ -157,7 +155,7 @@ def test_an_installed_harness_has_a_canary_of_its_own(tmp_path, monkeypatch):
 
     monkeypatch.setattr(Node, "submit", submit)
     monkeypatch.setattr(Node, "persisted", persisted)
-    assert night._canary(tmp_path).ok is False  # without its bug
+    assert night._canary().ok is False  # without its bug
 
 
 def test_a_failure_is_as_old_as_the_oldest_with_its_anomaly():
@@ -189,13 +187,13 @@ def test_a_night_goes_on_in_the_list_of_partial_faults(nightly, tmp_path, monkey
     for _ in range(2):
         nightly(TINY, "--backend", "sim")
     nights = read_lines(tmp_path / "nights" / NIGHTS, Night)
-    seeds = [seed for one in nights for seed in sorted(seeds_run(tmp_path / "nights" / one.name, "partial-faults"))]
+    seeds = [seed for one in nights for seed in sorted(SeedsRun(tmp_path / "nights" / one.name).of("partial-faults"))]
     assert seeds == list(range(nights[1].next_listed_seeds["sim"])) and nights[0].next_listed_seeds["sim"] < len(seeds)
 
 
 def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
     assert nightly(TINY, caught_by=None) == EXIT_INVALID
-    assert "planted bug reads_from_a_cache was NOT found" in capsys.readouterr().out
+    assert "planted bug was NOT found" in capsys.readouterr().out
     summary = (tmp_path / "nights" / "latest" / "report" / "summary.md").read_text()
     assert "✗ canary" in summary
     assert "– dockerleft out: no engine" in text_of(tmp_path / "nights/latest/report/index.html")
@@ -217,10 +215,10 @@ def test_many_reasons_for_skips_are_one_line_on_the_terminal(tmp_path):
     assert "12 campaigns" in skipped and other == "canary: found"
 
 
-def test_a_canary_that_hangs_is_ended_and_red(tmp_path, monkeypatch):
+def test_a_canary_that_hangs_is_ended_and_red(monkeypatch):
     monkeypatch.setattr(night, "CANARY_S", 0.2)
     monkeypatch.setattr(canary, "found", lambda: time.sleep(60))
-    part = night._canary(tmp_path)
+    part = night._canary()
     assert part.ok is False and "did not end in 0.2 s" in part.said
 
 

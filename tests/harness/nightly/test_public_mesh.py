@@ -16,7 +16,7 @@ from tests.harness.nightly.totals import totals_with
 def nightly(tmp_path, monkeypatch):
     """No sweep runs anything.  That of the public `Mesh` returns the given totals."""
     monkeypatch.setattr(night, "bundled", lambda: {"baseline": bundled()["baseline"]})
-    monkeypatch.setattr(night, "_canary", lambda bugs: Part("canary", True, ""))
+    monkeypatch.setattr(night, "_canary", lambda: Part("canary", True, ""))
     monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
     monkeypatch.setattr("harness.search.known_bugs.replay_corpus.entry_files", lambda folder: [])
 
@@ -25,7 +25,7 @@ def nightly(tmp_path, monkeypatch):
             return public if options.campaigns[0][1].subject.file == SUBJECT else totals_with("baseline")
 
         monkeypatch.setattr(night_sweeps, "sweep_for", sweep_for)
-        _, record = night.run_night(tmp_path, seconds=seconds, subject=None, bugs=tmp_path, jobs=1, backend="sim")
+        _, record = night.run_night(tmp_path, seconds=seconds, subject=None, jobs=1, backend="sim")
         return record, next(part for part in record.parts if part.name == PUBLIC_MESH)
 
     return nightly

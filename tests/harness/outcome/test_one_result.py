@@ -38,7 +38,7 @@ def project(tmp_path, monkeypatch):
     Path("campaigns/tiny.toml").write_text(TINY)
     monkeypatch.setattr("harness.project.bundled", dict)
     monkeypatch.setattr(night, "bundled", dict)
-    monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
+    monkeypatch.setattr(night, "_canary", lambda: night.Part("canary", True, ""))
     monkeypatch.setattr("harness.search.failures.triage.store_and_shrink", keeps_nothing)
     for module in (sweep, all_campaigns, search_commands):  # a module that is first imported here would keep the stub
         monkeypatch.setattr(module, "explain", explains_nothing)

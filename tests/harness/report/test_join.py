@@ -156,7 +156,7 @@ def test_the_shards_of_a_nightly_run_become_one_and_test_the_corpus_once(knhk, m
     Path("campaigns/c.toml").write_text(Path("c.toml").read_text() + pause)
     monkeypatch.setattr(timed_sweep, "claims_to_test", lambda *_: {})
     monkeypatch.setattr(night, "bundled", dict)
-    monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
+    monkeypatch.setattr(night, "_canary", lambda: night.Part("canary", True, ""))
     Path("adapter.py").write_text(ADAPTER.replace("not shop.LOSES", "False"))
     assert knhk("run c --store ../old")[0] == EXIT_INVALID
     assert knhk("keep ../old/c/latest Lost.")[0] == EXIT_VALID

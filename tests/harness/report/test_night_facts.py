@@ -4,8 +4,8 @@ import msgspec
 import pytest
 
 from checkers.history import NodeEvent, Phase
-from harness.dev.bench.ticks import CommitCost, commit_cost
 from harness.nightly.commit import Commit
+from harness.nightly.commit_cost import CommitCost, commit_cost
 from harness.nightly.night_words import night_lines
 from harness.nightly.record import NIGHTS, MachineLoad, Night
 from harness.nightly.trends import night_figures

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from harness.dev.mutants import planted
 from harness.fit.fit import SIMULATOR, RunTarget, fault_kinds, plan_for
 from harness.fit.replay.changed_keys import with_recorded_keys
 from harness.fit.runnable.abilities import skipped_faults
@@ -26,6 +25,7 @@ from harness.plan.stored_plan import read_plan
 from harness.plan.workloads import WORKLOADS
 from harness.run.execution import execute
 from harness.subjects.subject import REFERENCE, Subject
+from knhk_dev.mutants import planted
 from tests.further_cases import nightly
 
 

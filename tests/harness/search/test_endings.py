@@ -90,7 +90,7 @@ def test_a_timed_sweep_gives_one_cause_for_all_campaigns_that_do_not_start(capsy
 def test_a_night_is_unknown_and_names_a_campaign_whose_nodes_do_not_start(monkeypatch, capsys):
     monkeypatch.setattr(night, "bundled", lambda: {name: Path(f"{name}.toml") for name in ("pair", "single")})
     monkeypatch.setattr(night, "BACKENDS", {"sim": night.BACKENDS["sim"]})
-    monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
+    monkeypatch.setattr(night, "_canary", lambda: night.Part("canary", True, ""))
     assert main(["nightly", "--for", "1s", "--jobs", "2", "--subject", "lonely.toml"]) == EXIT_UNKNOWN
     output = capsys.readouterr().out
     assert "the nightly run is unknown" in output and "simulator: 1 of 2 campaigns ran" in output

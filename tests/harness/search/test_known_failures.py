@@ -146,7 +146,7 @@ def project(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr("harness.project.bundled", dict)
     monkeypatch.setattr(timed_sweep, "claims_to_test", lambda *_: {})
     monkeypatch.setattr(night, "bundled", dict)
-    monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
+    monkeypatch.setattr(night, "_canary", lambda: night.Part("canary", True, ""))
     names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
     monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
     monkeypatch.setattr(nearby, "OTHER_SEEDS", 1)
@@ -353,6 +353,7 @@ def test_a_failure_that_only_looks_like_a_fixed_one_stays_red(project, monkeypat
 
 
 @pytest.mark.parametrize("renamed", ["name", "file", "both"])
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_stored_failure_stays_with_its_renamed_subject(project, renamed):
     run = project.fail("kill", "forgets")
     if renamed != "file":

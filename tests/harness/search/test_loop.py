@@ -9,7 +9,6 @@ from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR
 from harness.search.search import search
 from harness.search.seeds.seed import SeedResult
-from harness.search.sweep import one_seed_each
 from harness.search.work import CampaignProgress, Until, Work
 from tests.harness.search.test_timed_sweep import TINY
 
@@ -43,8 +42,3 @@ def test_several_workers_run_each_seed_once_and_the_lines_keep_their_order(paths
     first, second = map(json.loads, capsys.readouterr().out.splitlines())
     assert (first["campaign"], first["seeds"], second["seeds"]) == ("first", 300, 300)
     assert [run["seed"] for run in first["unexpected"]] == [1, 3]
-
-
-def test_one_seed_of_each_campaign(paths):
-    runs = one_seed_each([(path, SIMULATOR) for path in paths], seed=3, simulated=2, real=1, store=None)
-    assert {at: run.validity for at, run in runs} == {0: "invalid", 1: "valid"}

@@ -7,7 +7,7 @@ import pytest
 from checkers.history import Phase
 from harness.cli.parser import main
 from harness.run.records.recorder import Recorder
-from harness.run.records.store import PLAN, RunDirectory, seeds_run
+from harness.run.records.store import PLAN, RunDirectory, SeedsRun
 from harness.search.seeds import unfinished
 from harness.search.summary.results import SweepTotals
 from harness.support.errors import EXIT_INTERRUPTED, EXIT_VALID
@@ -63,7 +63,7 @@ def test_an_interrupted_run_keeps_its_logs_and_is_no_run(backend, monkeypatch, c
     if backend == "local":
         assert any("I have started" in log.read_text() for log in run.rglob("node.log"))
 
-    assert seeds_run(Path("store"), "tiny") == set()
+    assert SeedsRun(Path("store")).of("tiny") == set()
     assert main(["run", "tiny.toml", "--subject", "talker.toml", "--store", "store"]) == EXIT_VALID
     assert main(["check", "store"]) == EXIT_VALID
     assert main(["report", "store"]) == EXIT_VALID

@@ -10,7 +10,7 @@ import pytest
 
 from faults.kinds.kill import Kill
 from harness.backends.containers.compose import binds, program
-from harness.cli.init import WORKFLOW, init_compose
+from harness.cli.init import init_compose
 from harness.cli.init_survey import compose_files_in
 from harness.cli.parser import main
 from harness.fit.fit import RunTarget, plan_for
@@ -232,7 +232,7 @@ def test_a_project_with_its_subject_still_gets_a_campaign_and_a_workflow(tmp_pat
     (tmp_path / "subject.toml").write_text('name = "shop"\ncompose = ["compose.yaml", "test.yaml"]')
     init_compose(tmp_path, [hand_in(SHOP, tmp_path, monkeypatch)])
     assert list(find_project(tmp_path).own_campaigns()) == ["my-campaign"]
-    assert 'COMPOSE_FILE: "compose.yaml:test.yaml"' in (tmp_path / WORKFLOW).read_text()
+    assert 'COMPOSE_FILE: "compose.yaml:test.yaml"' in (tmp_path / ".github/workflows/knhk-nightly.yml").read_text()
 
 
 @pytest.mark.parametrize("services", [SHOP, {"db": service(port=5432)}], ids=["shop", "one container"])

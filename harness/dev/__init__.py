@@ -1,1 +1,0 @@
-"""What only the developers of the harness need: benchmarks, and the hunt for planted bugs."""
