@@ -53,7 +53,7 @@ def install(directory):
     """Copy the harness as pip would.  Outside its checkout it has no tests and no planted bugs."""
     for package in ("api/knhk", "checkers", "faults", "harness", "knhk_mesh"):
         shutil.copytree(ROOT / package, directory / Path(package).name, ignore=shutil.ignore_patterns("*.pyc.*"))
-    for module in ROOT.glob("knhk_*.py"):
+    for module in ROOT.glob("api/knhk_*.py"):
         shutil.copy(module, directory)
     if not WHOLE_JOBS:
         night = directory / "harness/nightly/night.py"

@@ -99,7 +99,7 @@ def follow(tmp_path):
     installed, project = tmp_path / "installed", tmp_path / "my-project"
     for package in ("api/knhk", "checkers", "faults", "harness", "knhk_mesh"):
         copytree(ROOT / package, installed / Path(package).name, ignore=ignore_patterns("*.pyc.*"))
-    for module in ROOT.glob("knhk_*.py"):
+    for module in ROOT.glob("api/knhk_*.py"):
         copy(module, installed)
     project.mkdir()
     environment = os.environ | {"PYTHONPATH": str(installed), "PYTHONDONTWRITEBYTECODE": ""}

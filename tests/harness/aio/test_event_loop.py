@@ -111,6 +111,7 @@ async def start(node):
             with open(node.data / "file", "w") as file:
                 begun = time.monotonic()
                 for _ in range(10):
+                    print("changed", file=file, flush=True)
                     os.fsync(file.fileno())
             return time.monotonic() - begun
     return Actions()

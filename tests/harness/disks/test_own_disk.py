@@ -15,6 +15,7 @@ from tests.further_cases import nightly
 from tests.harness.disks.nodes import needs_images
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 from tests.harness.namespaces.servers_here import needs_namespaces
+from tests.without_shrinking import MAIN
 
 USERS_OWN = '{"mine": ["call ada"]}'
 CAMPAIGN = """
@@ -60,7 +61,7 @@ class Machine:
         code = 'python = "of_class:Node"' if kind == "class" else f'adapter = "of_{kind}.py"'
         (self.project / "subject.toml").write_text(f'name = "notes"\n{code}\ntypes = ["gset"]\n')
         (self.project / "once.toml").write_text(CAMPAIGN.format(disk=disk, nodes=nodes))
-        command = [sys.executable, "-m", "harness", "run", "once.toml", "--backend", backend]
+        command = [sys.executable, "-c", MAIN, "run", "once.toml", "--backend", backend]
         variables = os.environ | {"HOME": str(self.home)}
         done = subprocess.run(command, cwd=self.project, env=variables, capture_output=True, text=True, timeout=300)
         self.assert_unchanged()

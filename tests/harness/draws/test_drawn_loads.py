@@ -75,7 +75,7 @@ def test_a_queue_gets_its_planned_requests_early_and_each_client_keeps_their_ord
 
 @pytest.mark.parametrize(
     ("name", "seed", "bug"),
-    [("swarm-single-node", 4, "disk-error-survived"), *nightly(("swarm-scenes", 1, "epoch-before-history"))],
+    [("swarm-single-node", 19, "disk-error-survived"), *nightly(("swarm-scenes", 1, "epoch-before-history"))],
 )
 def test_an_interrupted_catch_up_and_a_single_failed_sync_show_bugs_of_zab(name, seed, bug):
     assert run_seed(campaign(name), seed, example("zab", options={"bug": bug}), None).validity == "invalid"

@@ -50,6 +50,7 @@ class Sets:
 async def start(node):
     sets = Sets()
     sets.db = sqlite3.connect(node.data / "sets.db", isolation_level=None)
+    sets.db.execute("pragma synchronous = off")  # its real syncs would take most of the test's time
     sets.db.execute("create table if not exists sets (key, value)")
     return sets
 """

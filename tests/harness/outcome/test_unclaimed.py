@@ -157,6 +157,7 @@ def test_a_wrong_or_contradictory_word_is_refused(cells, keys, problem):
         cells(keys)
 
 
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_failure_names_the_key_and_the_key_ends_the_stored_failure(cells, tmp_path, capsys):
     def options(keys):
         file = cells(f"nodes = 1\ndurable = false\n{keys}").subject.file
@@ -184,6 +185,7 @@ def test_a_failure_names_the_key_and_the_key_ends_the_stored_failure(cells, tmp_
     ],
     ids=["run", "seeds", "timed"],
 )
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_failure_of_a_named_campaign_names_the_key(cells, tmp_path, capsys, command):
     file = cells("nodes = 1\ndurable = false").subject.file
     assert main([*command, "--subject", str(file), "--store", str(tmp_path / "store")]) == 1

@@ -86,6 +86,7 @@ def test_a_lease_that_stands_in_for_a_register_changes_hands_often(tmp_path):
     ("store", "lease_s", "code", "state"),
     [("current", 1, 0, "held"), ("unfenced", 1, 1, "broken"), ("unfenced", 30, 2, "not tested")],
 )
+@pytest.mark.usefixtures("without_shrinking")
 def test_a_sweep_holds_fencing_only_after_a_late_write(tmp_path, capsys, monkeypatch, store, lease_s, code, state):
     """The sweep ends with its opening, however long that takes."""
     may_begin = Loop._eligible_campaigns

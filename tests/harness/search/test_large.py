@@ -34,9 +34,10 @@ def test_a_large_campaign_can_run_in_the_simulator(name):
 
 
 @pytest.mark.parametrize(("seeds", "expected"), [(9, []), (20, [9, 19])])
-def test_every_tenth_seed_is_also_run_large(short, tmp_path, seeds, expected):
+def test_every_tenth_seed_is_also_run_large(short, tmp_path, monkeypatch, seeds, expected):
+    monkeypatch.setattr(search_commands, "claims_to_test", lambda *_: {})
     options = {"where": SIMULATOR, "jobs": 1, "until_caught": False, "as_json": False, "with_large": True}
-    assert search_commands.sweep([short], seeds=range(seeds), store=tmp_path, **options) == 0
+    assert search_commands.sweep([short], seeds=range(seeds), store=tmp_path, **options) == 2  # it has no fault
     assert large_seeds(tmp_path) == expected
 
 

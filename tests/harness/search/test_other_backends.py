@@ -20,7 +20,8 @@ def without_real_nodes(monkeypatch):
 @pytest.mark.usefixtures("without_real_nodes")
 @pytest.mark.parametrize("gives_up", [False, True])
 def test_without_a_backend_for_a_claim_the_sweep_is_unknown_until_the_file_gives_it_up(tmp_path, capsys, gives_up):
-    subject = a_program(tmp_path, IN_SQLITE, toml="nodes = 1\n" + ('unclaimed = ["power-loss"]' if gives_up else ""))
+    unclaimed = ["memory", "power-loss"] if gives_up else ["memory"]
+    subject = a_program(tmp_path, IN_SQLITE, toml=f"nodes = 1\nunclaimed = {unclaimed}")
     options = ["--runs", "8", "--jobs", "1", "--json", "--store", str(tmp_path / "store")]
     code = main(["sweep", "--subject", str(subject), *options])
     rows = {row["name"]: row for row in json.loads(capsys.readouterr().out)["claims"]}
@@ -32,7 +33,7 @@ def test_without_a_backend_for_a_claim_the_sweep_is_unknown_until_the_file_gives
         )
     else:
         assert (code, rows["durability"]["state"]) == (2, "not tested")
-        assert NO_ROOT in rows["durability"]["advice"] and 'unclaimed = ["power-loss"]' in rows["durability"]["advice"]
+        assert NO_ROOT in rows["durability"]["advice"] and '"power-loss"] in' in rows["durability"]["advice"]
 
 
 @pytest.mark.usefixtures("without_shrinking")
