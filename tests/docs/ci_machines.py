@@ -33,6 +33,10 @@ bundled = dict
 BACKENDS = {name: kind for name, kind in BACKENDS.items() if name == find_project().backend(None)}
 """
 """It is appended to the installed module, so that it also holds in the runner container of a user who is not root."""
+FEW_NEARBY_SCHEDULES = """
+SHIFTS_NS = STRETCHES = ()
+OTHER_SEEDS = WHOLE_RUNS = 1
+"""
 KNHK = [sys.executable, "-P", "-m", "harness"]
 PYTEST = [sys.executable, "-P", "-m", "pytest", *(() if WHOLE_JOBS else ("--knhk-seeds", "1"))]
 STAND_INS = f"""
@@ -58,6 +62,8 @@ def install(directory):
     if not WHOLE_JOBS:
         night = directory / "harness/nightly/night.py"
         night.write_text(night.read_text() + SHORT_NIGHT)
+        nearby = directory / "harness/search/known_bugs/nearby.py"
+        nearby.write_text(nearby.read_text() + FEW_NEARBY_SCHEDULES)
     return directory
 
 

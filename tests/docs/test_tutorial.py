@@ -166,6 +166,7 @@ def test_the_tutorial_of_a_compose_project(follow, tmp_path):
 
 
 def test_the_tutorial_of_an_asyncio_program(follow, tmp_path):
+    (tmp_path / "my-project/conftest.py").write_text(ONE_NEARBY_SCHEDULE)
     assert follow(with_one_seed((ROOT / "docs/tutorials/asyncio.md").read_text())) == [0, 1, 0, 1, 0, 0]
     assert "class Actions" in (tmp_path / "my-project/adapter.py").read_text()
 

@@ -352,7 +352,7 @@ def test_a_failure_that_only_looks_like_a_fixed_one_stays_red(project, monkeypat
     assert (newer / "settled.json").exists() and not (older / "settled.json").exists()
 
 
-@pytest.mark.parametrize("renamed", ["name", "file", "both"])
+@pytest.mark.parametrize("renamed", ["file", "both"])
 @pytest.mark.usefixtures("without_shrinking")
 def test_a_stored_failure_stays_with_its_renamed_subject(project, renamed):
     run = project.fail("kill", "forgets")

@@ -72,6 +72,7 @@ def takes_a_second(campaign, number, *_, **__):
 
 
 def test_a_plain_sweep_without_a_fault_is_unknown_and_says_how_long_it_needs(monkeypatch, capsys):
+    monkeypatch.setattr("harness.search.known_bugs.replay_corpus.entry_files", lambda folder: [])
     monkeypatch.setattr(seed, "run_seed", takes_a_second)
     assert main(["sweep", "--for", "0.5s", "--jobs", "1", "--store", "store"]) == EXIT_UNKNOWN
     output = capsys.readouterr().out
